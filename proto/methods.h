@@ -281,6 +281,8 @@ enum {
       OPERATORS, FORWARD, ALL, ROLE, "cluster health", CALL(cluster_health_call)) \
     X(PROBLEM_LIST, PB(problem_list_request), PB(problem_list_response), CALL_IS_NEW, \
       OPERATORS, FORWARD, ALL, ROLE, "problem list", CALL(problem_list_call, .answers_here = problem_answers_now)) \
+    X(TIMELINE_LIST, PB(timeline_list_request), PB(timeline_list_response), CALL_IS_NEW, \
+      OPERATORS, FORWARD, ALL, ROLE, "timeline list", CALL(timeline_list_call, .answers_here = problem_answers_now)) \
     X(METRICS, PB(metrics_request), PB(metrics_response), 0, \
       OPERATORS, HERE, VIEWER, ROLE, "metrics", CALL(metrics_call)) \
     /* The store does not check the names of receivers. */ \

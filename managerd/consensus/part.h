@@ -70,6 +70,7 @@ struct part_core {
     void (*destroy)(void *core);
     bool throttled;     /* its transactions are kept small after an overload */
     bool saves_reserve; /* it runs rarely when the reserve of a full disk is low */
+    bool can_wait;      /* its transactions do not use that reserve */
     bool never_batches; /* its big transactions do not count for replica_in_batch() */
     /* Adds what this core offers to the others. */
     void (*fill_env)(void *core, struct core_env *env, bool leading);

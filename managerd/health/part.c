@@ -1,5 +1,7 @@
 #include "managerd/health/part.h"
 
+#include "managerd/health/core/timeline/timeline.h"
+
 static void deinit(struct calls *calls)
 {
     problem_calls_drop(calls);
@@ -24,8 +26,13 @@ static void fill_info(struct calls *calls, struct arena *a, Skep__InfoResponse *
 }
 
 static const struct method methods[] = { HEALTH_METHODS(METHOD_ROW) };
+static const struct part_core cores[] = {
+    { .ops = &timeline_ops, .create = timeline_new, .destroy = timeline_free, .can_wait = true },
+};
 
 const struct part health_part = {
+    .cores = cores,
+    .core_count = ARRAY_LEN(cores),
     .methods = methods,
     .method_count = ARRAY_LEN(methods),
     .state_size = sizeof(struct health_state),

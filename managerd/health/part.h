@@ -56,7 +56,7 @@ int64_t health_backup_time(const struct calls *calls, const char *cluster_id);
 Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a);
 
 /* problem_calls.c */
-/* Tells whether the request is for the problems, and there is no leader to forward it to. */
+/* Tells whether there is no leader to forward the request to. */
 bool problem_answers_now(const struct incoming *in);
 /* Returns the leader's list, which is valid until the next call. */
 const Skep__ProblemListResponse *problem_calls_list(struct calls *calls);

@@ -1,8 +1,9 @@
 /* Gathers the facts for the list of problems, keeps the list current while this manager leads, and
- * handles METHOD_PROBLEM_LIST. */
+ * answers the calls for it and for the timeline. */
 #include "common/clock.h"
 #include "common/message.h"
 #include "managerd/access/rights.h"
+#include "managerd/health/core/timeline/timeline.h"
 #include "managerd/health/part.h"
 #include "managerd/host/host.h"
 #include "managerd/host/no_leader.h"
@@ -93,6 +94,7 @@ static void check(struct calls *calls, struct problems *problems)
         facts.now_ms = loop_now_ms(calls->loop);
         traffic_advance(&https_of(calls)->traffic, facts.now_ms);
         facts.keeper = replica_core(calls->replica, &keeper_ops);
+        facts.timeline = replica_core(calls->replica, &timeline_ops);
         facts.commit_wait_ms = commit_wait_ms(calls);
         facts.load = dispatcher_load(replica_dispatcher(calls->replica));
     } else {
@@ -160,7 +162,7 @@ static bool knows_no_other_leader(const struct calls *calls)
 
 bool problem_answers_now(const struct incoming *in)
 {
-    return in->method == SKEP__METHOD__METHOD_PROBLEM_LIST && knows_no_other_leader(calls_of(in));
+    return knows_no_other_leader(calls_of(in));
 }
 
 Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a)
@@ -192,4 +194,18 @@ void problem_list_call(struct incoming *in)
     check(calls, &own);
     rights_reply(in, &own.list->base);
     problems_deinit(&own);
+}
+
+void timeline_list_call(struct incoming *in)
+{
+    struct replica *replica = calls_of(in)->replica;
+
+    if (replica_leading(replica))
+        (void)problem_calls_list(calls_of(in));
+    const struct core_env env = replica_env(replica);
+    const Skep__TimelineListResponse *list =
+        timeline_list(replica_core(replica, &timeline_ops), &env,
+                      (const Skep__TimelineListRequest *)in->request, &in->arena);
+
+    rights_reply(in, &list->base);
 }

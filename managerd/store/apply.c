@@ -675,7 +675,7 @@ static void finish(struct store *s, int64_t wall_ns, const struct store_listener
         s->changed[ev.kind] = s->version;
         /* Nobody watches these changes, and their events would push others out of the ring. */
         if (ev.kind == SKEP__KIND__KIND_HISTORY || ev.kind == SKEP__KIND__KIND_AUDIT_PAGE ||
-            changes_only_stamps(&ev)) {
+            ev.kind == SKEP__KIND__KIND_TIMELINE_ENTRY || changes_only_stamps(&ev)) {
             if (ev.before != NULL)
                 graveyard_bury(s->graveyard, ev.before, s->version);
             continue;

@@ -202,7 +202,9 @@ bool store_tx_removes(const struct store_tx *tx)
     for (size_t i = 0; i < tx->message.n_actions; i++) {
         const Skep__StoreAction *a = tx->message.actions[i];
 
-        if (a->action_case == SKEP__STORE_ACTION__ACTION_REMOVE ||
+        /* The timeline removes entries only to make room for others. */
+        if ((a->action_case == SKEP__STORE_ACTION__ACTION_REMOVE &&
+             a->remove->kind != SKEP__KIND__KIND_TIMELINE_ENTRY) ||
             (a->action_case == SKEP__STORE_ACTION__ACTION_TASK &&
              a->task->desired_state >= SKEP__TASK_STATE__TASK_REMOVE))
             return true;

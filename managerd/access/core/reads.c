@@ -302,6 +302,28 @@ static void limit_problems(const struct access_call *call, void *answer)
         list->services += access_sees(call->who, call->store, o);
 }
 
+/* Limits the entry, and tells whether any of it is left. A removed subject is known by its stack.
+ */
+static bool limit_entry(const struct access_call *call, Skep__TimelineEntry *e)
+{
+    const Skep__Kind kind = kind_find(e->what->kind);
+
+    KEEP(e, counts, access_has_stack(call->who, item->stack));
+    KEEP(e, services, access_find_hidden(call->who, call->store, KIND(SERVICE), item) == NULL);
+    reword_conflicts(call, &e->what, 1);
+    if (e->type == SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC)
+        return e->n_counts > 0;
+    if (e->stack[0] == '\0' ||
+        (kind_valid((int)kind) && store_get(call->store, kind, e->what->id) != NULL))
+        return shows_problem(call, e->what);
+    return access_has_stack(call->who, e->stack);
+}
+
+static void limit_timeline(const struct access_call *call, void *answer)
+{
+    KEEP((Skep__TimelineListResponse *)answer, entries, limit_entry(call, item));
+}
+
 static void limit_routes(const struct access_call *call, void *answer)
 {
     Skep__RouteListResponse *list = answer;
@@ -348,6 +370,7 @@ static const struct {
     { &skep__info_response__descriptor, ACCESS_DEPLOYER | ACCESS_VIEWER, limit_info },
     { &skep__cluster_health_response__descriptor, ACCESS_DEPLOYER, limit_health },
     { &skep__problem_list_response__descriptor, ACCESS_DEPLOYER, limit_problems },
+    { &skep__timeline_list_response__descriptor, ACCESS_DEPLOYER, limit_timeline },
     { &skep__route_list_response__descriptor, ACCESS_DEPLOYER, limit_routes },
     { &skep__logs_read_response__descriptor, ACCESS_DEPLOYER, limit_logs },
     { &skep__file_version_list_response__descriptor, ACCESS_DEPLOYER, limit_versions },

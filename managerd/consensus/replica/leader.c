@@ -303,7 +303,10 @@ static void run_core(struct replica *replica, struct core_slot *slot)
     r->term = replica->term;
     slot->in_flight = true;
     slot->proposed_ms = env.now_ms;
-    replica_propose_essential(replica, slot->tx, NULL, on_core_result, r);
+    if (slot->kind->can_wait)
+        replica_propose(replica, slot->tx, NULL, on_core_result, r);
+    else
+        replica_propose_essential(replica, slot->tx, NULL, on_core_result, r);
 }
 
 static void on_checked(void *ctx, int rc, const struct err *e)

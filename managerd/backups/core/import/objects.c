@@ -454,6 +454,7 @@ static const struct {
     { KIND(BACKUP_REPOSITORY), false, NULL }, /* import_repository() */
     { KIND(BACKUP_RUN), false, NULL },        /* the repository lists the backups */
     { KIND(AUDIT_PAGE), false, NULL },        /* it records what was done to the former cluster */
+    { KIND(TIMELINE_ENTRY), false, NULL },    /* likewise */
     { KIND(MIRROR), false, NULL },            /* the leader derives it from the services */
     { KIND(REVISION), false, NULL },          /* the store derives it from a service */
     { KIND(HISTORY), false, NULL },           /* likewise */

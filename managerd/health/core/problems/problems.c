@@ -73,30 +73,14 @@ static void find_without_leader(struct scan *s)
     s->list.frozen = true;
 }
 
-/* Gives the problems that go on their start, and ends the others. */
+/* Gives the problems that go on their start. The timeline lacks those that are ordinary waits. */
 static void carry_over(struct scan *s, const Skep__ProblemListResponse *before)
 {
-    for (size_t i = 0; i < before->n_open + before->n_recent; i++) {
-        Skep__Problem *old =
-            i < before->n_open ? before->open[i] : before->recent[i - before->n_open];
-        Skep__Problem *found = scan_find(s, old);
+    for (size_t i = 0; i < before->n_open; i++) {
+        Skep__Problem *found = scan_find(s, before->open[i]);
 
-        if (found != NULL && found->ended_at == 0) {
-            if (old->ended_at == 0)
-                found->started_at = old->started_at;
-            continue;
-        }
-        if (old->ended_at == 0 && backups_hide_problem(s->store, scan_code_of(old), old->id))
-            continue;
-        if (old->ended_at == 0)
-            old->ended_at = MAX(s->now_ns, old->started_at);
-        if (found == NULL) {
-            s->list.recent[s->list.n_recent++] = old;
-        } else if (found->ended_at <= old->ended_at) {
-            found->started_at = old->started_at;
-            found->ended_at = old->ended_at;
-            found->severity = old->severity;
-        }
+        if (found != NULL && found->ended_at == 0)
+            found->started_at = before->open[i]->started_at;
     }
 }
 
@@ -131,29 +115,39 @@ static int compare_recent(const void *left, const void *right)
 
 static void make_list(struct scan *s, const Skep__ProblemListResponse *before)
 {
-    size_t room = s->findings.count + PROBLEMS_OPEN_MAX + PROBLEMS_RECENT_MAX, at = 0;
     Skep__ProblemListResponse *list = &s->list;
+    size_t at = 0;
 
-    list->open = arena_array(s->arena, room, sizeof(Skep__Problem *));
-    list->recent = arena_array(s->arena, room, sizeof(Skep__Problem *));
-    if (before != NULL)
-        carry_over(s, before);
+    list->open = arena_array(s->arena, s->findings.count + 1, sizeof(Skep__Problem *));
     for (Skep__Problem *p = NULL; (p = map_each(&s->findings, &at)) != NULL;) {
-        if (p->started_at <= 0 || p->started_at > s->now_ns)
-            p->started_at = s->now_ns;
         if (p->ended_at == 0)
             list->open[list->n_open++] = p;
-        else
-            list->recent[list->n_recent++] = p;
+        else if (s->facts->timeline != NULL)
+            past_record(s, p);
     }
     qsort(list->open, list->n_open, sizeof(Skep__Problem *), compare_open);
-    qsort(list->recent, list->n_recent, sizeof(Skep__Problem *), compare_recent);
     if (list->n_open > PROBLEMS_OPEN_MAX)
         list->open_omitted = (uint32_t)(list->n_open - PROBLEMS_OPEN_MAX);
     list->n_open -= list->open_omitted;
+    for (size_t i = 0; i < list->n_open; i++) {
+        const Skep__TimelineEntry *e = past_latest(s, list->open[i]);
+
+        if (e != NULL && e->what->ended_at == 0)
+            list->open[i]->started_at = e->latest_at;
+    }
+    if (before != NULL)
+        carry_over(s, before);
+    for (Skep__Problem **p = list->open; p < list->open + list->n_open; p++) {
+        if ((*p)->started_at <= 0 || (*p)->started_at > s->now_ns)
+            (*p)->started_at = s->now_ns;
+        if (s->facts->timeline != NULL)
+            past_record(s, *p);
+    }
+    if (s->facts->timeline == NULL)
+        return;
+    past_conclude(s);
+    qsort(list->recent, list->n_recent, sizeof(Skep__Problem *), compare_recent);
     list->n_recent = MIN(list->n_recent, (size_t)PROBLEMS_RECENT_MAX);
-    while (list->n_recent > 0 && s->now_ns - list->recent[list->n_recent - 1]->ended_at > RECENT_NS)
-        list->n_recent--;
 }
 
 void problems_check(struct problems *p, const struct problem_facts *facts)

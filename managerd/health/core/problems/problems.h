@@ -1,5 +1,5 @@
 /* Keeps the one list of the cluster's problems. Each check finds what is wrong now, and compares
- * that with the previous list to see what has started and ended. Nothing is stored. Pure. */
+ * that with the timeline to see what has started and ended. Pure. */
 #ifndef SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_PROBLEMS_H
 #define SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_PROBLEMS_H
 
@@ -35,6 +35,7 @@ struct problem_facts {
     uint64_t commit_wait_ms;       /* of the oldest change that is not committed */
     const struct traffic *traffic; /* advanced to now_ms, or NULL */
     struct keeper *keeper;         /* of the mirrors, or NULL */
+    struct timeline *timeline;     /* NULL: nothing is recorded, and nothing is recent */
     uint64_t now_ms;
     const char *no_leader; /* why there is none; NULL on the leader */
     int64_t no_leader_since_ns;

@@ -11,6 +11,7 @@
 #define MINUTE_NS (60 * TEXT_NS_PER_S)
 #define HOUR_NS (60 * MINUTE_NS)
 #define DAY_NS (24 * HOUR_NS)
+#define START_MAX_NS (5 * MINUTE_NS)
 #define RECENT_NS HOUR_NS
 #define BACKUP_AGE_MAX_NS (2 * DAY_NS)
 
@@ -73,6 +74,12 @@ source_fn find_in_dns;                                                          
 source_fn find_in_requests;                                                        /* requests.c */
 source_fn find_in_backups;                                                         /* backups.c */
 source_fn find_in_restore;                                                         /* restores.c */
+
+/* past.c */
+const Skep__TimelineEntry *past_latest(const struct scan *s, const Skep__Problem *p);
+void past_record(struct scan *s, const Skep__Problem *p);
+/* Ends the entries whose problems are gone, and fills list.recent. */
+void past_conclude(struct scan *s);
 
 /* Says that mirrors may be frozen, which a manager without a leader cannot know. */
 void find_leaderless_mirrors(struct scan *s);

@@ -8,8 +8,6 @@
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/spec.h"
 
-#define START_MAX_NS (5 * MINUTE_NS)
-
 static bool is_id(const void *value, const void *key)
 {
     return strcmp(value, key) == 0;

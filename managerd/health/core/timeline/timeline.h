@@ -6,14 +6,27 @@
 
 struct timeline;
 extern const struct core_ops timeline_ops;
+void *timeline_new(void);
+void timeline_free(void *core);
 
+struct timeline_entries {
+    const Skep__TimelineEntry **at;
+    size_t count;
+};
+
+/* Returns the entries in no order. Each is valid until it is replaced, or the loop goes on. */
+struct timeline_entries timeline_all(struct timeline *t, const struct store *s, struct arena *a);
+/* Answers from the store alone unless this manager leads. */
+Skep__TimelineListResponse *timeline_list(struct timeline *t, const struct core_env *env,
+                                          const Skep__TimelineListRequest *req, struct arena *a);
 /* Returns the newest entry with this type, code and subject's id, stored or waiting, or NULL. */
 const Skep__TimelineEntry *timeline_latest(struct timeline *t, const struct store *s,
                                            Skep__TimelineEntry__Type type, const char *code,
                                            const char *subject_id);
 /* Copies an entry. One with an id replaces that entry, and one without is new. */
 void timeline_put(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry);
-/* Like timeline_put() for a new entry, but counts it in the latest of its sort if that is recent. */
+/* Like timeline_put() for a new entry, but counts it in the latest of its sort if that is recent.
+ */
 void timeline_repeat(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry);
 
 #endif

@@ -90,7 +90,8 @@ FIXTURE(setup, teardown);
 
 #define OF_EVERYBODY                                                                               \
     " OBJECT_GET OBJECT_LIST WATCH EVENTS INFO FILE_VERSION_LIST LOGS_OPEN LOGS_READ"              \
-    " PLACEMENT_EXPLAIN CLUSTER_HEALTH PROBLEM_LIST ROUTE_LIST VOLUME_PROGRESS ACCESS_CHECK "      \
+    " PLACEMENT_EXPLAIN CLUSTER_HEALTH PROBLEM_LIST TIMELINE_LIST ROUTE_LIST VOLUME_PROGRESS "     \
+    "ACCESS_CHECK "                                                                                \
     "EXCHANGE_OPEN"                                                                                \
     " EXCHANGE_ATTEND EXCHANGE_READ EXCHANGE_WRITE EXCHANGE_CLOSE ROUTE_TRAFFIC PROJECT_GET "
 
@@ -366,6 +367,39 @@ TEST(lists_watches_and_events_show_what_the_role_may_see)
         ck_assert_int_eq(access_shows(env.who, f.s, &NEW(backup_repository)->base),
                          env.who == &admin);
     }
+}
+
+TEST(a_deployer_sees_the_timeline_of_its_stacks)
+{
+    static const char *const rows[][3] = {
+        { "service", "shop", "shop" }, { "service", "gone", "shop" }, { "service", "gone", "wiki" },
+        { "service", "wiki", "shop" }, { "node", "wiki", "" },        { "cluster", "", "" },
+    };
+    Skep__TimelineListResponse *all = NEW(timeline_list_response);
+    struct access_call call = { .store = f.s, .who = &deployer, .arena = &f.arena };
+    Skep__TimelineEntry *entry = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        entry = NEW(timeline_entry);
+        entry->what = NEW(problem);
+        entry->what->kind = TEXT(rows[i][0]);
+        entry->what->id = TEXT(rows[i][1]);
+        entry->stack = TEXT(rows[i][2]);
+        APPEND(entry, services, TEXT("shop_wiki"));
+        APPEND(all, entries, entry);
+        ck_assert(!access_shows(&deployer, f.s, &entry->base));
+    }
+    entry->type = SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC;
+    for (size_t i = 0; i < ARRAY_LEN(stacks); i++) {
+        APPEND(entry, counts, NEW(request_count));
+        entry->counts[i]->stack = TEXT(stacks[i]);
+    }
+    const Skep__TimelineListResponse *seen = (const void *)access_answer_view(&call, &all->base);
+
+    ck_assert_uint_eq(seen->n_entries, 3);
+    ck_assert(!mentions(seen, "wiki"));
+    call.who = &viewer;
+    ck_assert_ptr_eq(access_answer_view(&call, &all->base), all);
 }
 
 TEST(only_an_admin_sees_more_of_a_login_than_its_registry)

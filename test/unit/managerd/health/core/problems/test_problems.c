@@ -8,6 +8,7 @@
 #include "common/model/level.h"
 #include "common/tls/x509.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/health/core/timeline/timeline.h"
 #include "managerd/health/object_metrics.h"
 #include "managerd/https/core/record.h"
 #include "managerd/https/core/traffic/traffic.h"
@@ -32,11 +33,13 @@ static void setup(void)
     fixture_init(&f, 1);
     skep__cluster_health_response__init(&health);
     facts = (struct problem_facts){ .store = f.s, .health = &health, .managers = managers };
+    facts.timeline = timeline_new();
 }
 
 static void teardown(void)
 {
     problems_deinit(&p);
+    timeline_free(facts.timeline);
     traffic_deinit(&traffic);
     fixture_deinit(&f);
 }
@@ -465,9 +468,9 @@ TEST(a_kill_is_recent_after_the_recovery_and_under_the_next_leader)
     add(fixture_task(&f, "t2", "s1", 1), RUNS " attempt=2");
     expect(1, "", "out-of-memory:web!");
     problems_deinit(&p);
-    expect(2, "", "out-of-memory:web");
-    expect(3, "", "out-of-memory:web");
-    expect(40, "", "");
+    expect(2, "", "out-of-memory:web!");
+    expect(3, "", "out-of-memory:web!");
+    expect(62, "", "");
 }
 
 TEST_LOOP(a_service_that_is_well_is_judged_only_after_a_change, 0, 3)

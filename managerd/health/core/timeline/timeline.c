@@ -1,0 +1,329 @@
+/* An entry's id is a hash of its sort (type, code and subject) and a number that counts down. The
+ * store's order therefore finds the latest of a sort, whatever the clocks did. */
+#include "managerd/health/core/timeline/timeline.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/hash.h"
+#include "common/message.h"
+#include "common/model/level.h"
+#include "common/text.h"
+#include "common/utf8.h"
+#include "managerd/health/core/timeline/bounds.h"
+#include "managerd/store/levels.h"
+
+#define ENTRIES SKEP__KIND__KIND_TIMELINE_ENTRY
+#define EXTENT_ID "-" /* of the object that stores the extent; it sorts before all entries */
+#define REPEAT_NS (TEXT_NS_PER_S * 15 * 60)
+
+enum {
+    WAITING_MAX = 3000, /* run() keeps fewer, unless a transaction hangs */
+    NAME_BYTES_MAX = 300,
+    DETAIL_BYTES_MAX = 1000,
+    SERVICES_MAX = 8,
+    PROMPT_REPEATS = 3,
+    TICK_MS = 1000,
+    RETRY_MS = 10 * 1000,
+    PAUSE_MS_MIN = 5 * 1000,
+    PAUSE_MS_MAX = 5 * 60 * 1000,
+};
+
+struct timeline {
+    struct waiting {
+        Skep__TimelineEntry *entry;
+        bool sent;
+    } waiting[WAITING_MAX];
+    size_t count;
+    struct timeline_extent extent;
+    uint64_t now_ms, due_ms, rest_ms; /* nothing is written before rest_ms */
+    bool refused;
+};
+
+static const Skep__TimelineEntry *stored(const struct store *s, const char *id)
+{
+    return (const Skep__TimelineEntry *)store_get(s, ENTRIES, id);
+}
+
+static struct waiting *find_waiting(struct timeline *t, const char *id)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        if (strcmp(t->waiting[i].entry->id, id) == 0)
+            return &t->waiting[i];
+    }
+    return NULL;
+}
+
+static void forget(struct timeline *t, struct waiting *w)
+{
+    free(w->entry);
+    *w = t->waiting[--t->count];
+}
+
+static struct id id_of(Skep__TimelineEntry__Type type, const char *code, const char *subject_id,
+                       uint32_t number)
+{
+    struct id id;
+
+    (void)snprintf(id.s, sizeof(id.s), "%0*" PRIx64 "%09" PRIx32, TIMELINE_SORT_CHARS,
+                   hash_str(subject_id, hash_str(code, type)), number);
+    return id;
+}
+
+const Skep__TimelineEntry *timeline_latest(struct timeline *t, const struct store *s,
+                                           Skep__TimelineEntry__Type type, const char *code,
+                                           const char *subject_id)
+{
+    const struct id first = id_of(type, code, subject_id, 0);
+    const Skep__TimelineEntry *e = (const Skep__TimelineEntry *)store_after(s, ENTRIES, first.s);
+
+    for (const struct waiting *w = t->waiting; w < t->waiting + t->count; w++) {
+        if (strcmp(w->entry->id, first.s) > 0 && (e == NULL || strcmp(w->entry->id, e->id) <= 0))
+            e = w->entry;
+    }
+    return e != NULL && strncmp(e->id, first.s, TIMELINE_SORT_CHARS) == 0 ? e : NULL;
+}
+
+struct timeline_entries timeline_all(struct timeline *t, const struct store *s, struct arena *a)
+{
+    struct timeline_entries all = { .at = arena_array(a, store_count(s, ENTRIES) + t->count + 1,
+                                                      sizeof(Skep__TimelineEntry *)) };
+
+    for (size_t i = 0; i < t->count; i++)
+        all.at[all.count++] = t->waiting[i].entry;
+    for (const ProtobufCMessage *o = store_after(s, ENTRIES, EXTENT_ID); o != NULL;
+         o = store_next(s, o)) {
+        if (find_waiting(t, object_id(o)) == NULL)
+            all.at[all.count++] = (const Skep__TimelineEntry *)o;
+    }
+    return all;
+}
+
+/* News is stored at once. For an entry that keeps changing, the pause doubles with each write. */
+static uint64_t pause_ms(const Skep__TimelineEntry *old, const Skep__TimelineEntry *e)
+{
+    if (old == NULL || e->what->severity > old->what->severity ||
+        (e->count <= PROMPT_REPEATS && (e->what->ended_at == 0) != (old->what->ended_at == 0)))
+        return 0;
+    int64_t age_ms = (old->meta->updated_at - old->meta->created_at) / TEXT_NS_PER_MS;
+
+    if (e->type == SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC || age_ms < 0 || age_ms > PAUSE_MS_MAX)
+        return PAUSE_MS_MAX;
+    return MAX((uint64_t)age_ms, (uint64_t)PAUSE_MS_MIN);
+}
+
+void timeline_put(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    Skep__TimelineEntry *e = (Skep__TimelineEntry *)message_clone_arena(&arena, &entry->base);
+    Skep__Problem *p = e->what;
+
+    if (e->id[0] == '\0') {
+        const Skep__TimelineEntry *last = timeline_latest(t, s, e->type, p->code, p->id);
+        uint32_t number = last != NULL
+                              ? (uint32_t)strtoul(last->id + TIMELINE_SORT_CHARS, NULL, 16) - 1
+                              : UINT32_MAX;
+
+        e->id = arena_strdup(&arena, id_of(e->type, p->code, p->id, number).s);
+    }
+    const Skep__TimelineEntry *old = stored(s, e->id);
+    struct waiting *w = find_waiting(t, e->id);
+
+    p->name = utf8_clean_head(&arena, p->name, NAME_BYTES_MAX);
+    p->summary = utf8_clean_head(&arena, p->summary, NAME_BYTES_MAX);
+    p->detail = utf8_clean_head(&arena, p->detail, DETAIL_BYTES_MAX);
+    e->stack = utf8_clean_head(&arena, e->stack, NAME_BYTES_MAX);
+    e->n_services = MIN(e->n_services, (size_t)SERVICES_MAX);
+    e->count = MAX(e->count, 1u);
+    e->latest_at = MAX(e->latest_at, p->started_at);
+    e->meta = old != NULL ? old->meta : NULL;
+    if (w == NULL && old != NULL && message_equal(&old->base, &e->base))
+        return;
+    if (w == NULL && t->count == WAITING_MAX) {
+        t->extent.dropped_ns = MAX(t->extent.dropped_ns, timeline_last_ns(e));
+        return;
+    }
+    if (w != NULL)
+        forget(t, w);
+    t->waiting[t->count++] =
+        (struct waiting){ .entry = (Skep__TimelineEntry *)message_clone(&e->base) };
+    t->due_ms = MIN(t->due_ms, t->now_ms + pause_ms(old, e));
+}
+
+void timeline_repeat(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry)
+{
+    const Skep__Problem *p = entry->what;
+    const Skep__TimelineEntry *last = timeline_latest(t, s, entry->type, p->code, p->id);
+
+    if (last == NULL || llabs(p->started_at - timeline_last_ns(last)) > REPEAT_NS) {
+        timeline_put(t, s, entry);
+        return;
+    }
+    Skep__TimelineEntry e = *entry;
+    Skep__Problem what = p->severity >= last->what->severity ? *p : *last->what;
+
+    what.started_at = MIN(last->what->started_at, p->started_at);
+    what.ended_at = p->ended_at != 0 ? MAX(p->ended_at, last->what->ended_at) : 0;
+    e.id = last->id;
+    e.what = &what;
+    e.count = last->count + MAX(entry->count, 1u);
+    e.lasted += last->lasted;
+    e.latest_at = MAX(entry->latest_at, p->started_at);
+    e.escalated_at = last->escalated_at;
+    if (p->severity > last->what->severity && p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL)
+        e.escalated_at = p->started_at;
+    timeline_put(t, s, &e);
+}
+
+static struct timeline_extent stored_extent(const struct core_env *env)
+{
+    const Skep__TimelineEntry *e = stored(env->store, EXTENT_ID);
+
+    return e != NULL ? (struct timeline_extent){ e->what->started_at, e->what->ended_at }
+                     : (struct timeline_extent){ env->wall_ns, 0 };
+}
+
+Skep__TimelineListResponse *timeline_list(struct timeline *t, const struct core_env *env,
+                                          const Skep__TimelineListRequest *req, struct arena *a)
+{
+    Skep__TimelineListResponse *list = MESSAGE_NEW(a, timeline_list_response);
+    struct timeline_entries all = timeline_all(t, env->store, a);
+    const bool leads = t->extent.begin_ns != 0;
+    struct timeline_extent extent = leads ? t->extent : stored_extent(env);
+    const size_t kept = timeline_bound(all, env->wall_ns, &extent);
+    const char *gap = NULL;
+    char ago[TEXT_SHORT_MAX];
+
+    list->now = env->wall_ns;
+    for (size_t i = 0; i < kept; i++) {
+        const Skep__Problem *p = all.at[i]->what;
+
+        if ((p->ended_at == 0 || p->ended_at >= req->since) &&
+            (req->until == 0 || p->started_at <= req->until) &&
+            (req->traffic || all.at[i]->type != SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC))
+            LIST_ADD(a, list->n_entries, list->entries, (Skep__TimelineEntry *)all.at[i]);
+    }
+    if (req->since < extent.begin_ns)
+        LIST_ADD(a, list->n_gaps, list->gaps,
+                 arena_printf(a, "The timeline begins %s.",
+                              text_format_ago(ago, MAX(list->now - extent.begin_ns, 0))));
+    if (extent.dropped_ns >= MAX(req->since, extent.begin_ns))
+        LIST_ADD(a, list->n_gaps, list->gaps,
+                 arena_printf(a, "The timeline was full, so it lacks some entries until %s.",
+                              text_format_ago(ago, MAX(list->now - extent.dropped_ns, 0))));
+    if (!leads)
+        gap =
+            "This manager has no leader, so its timeline lacks what has happened since it lost it.";
+    else if (level_of_cluster(env->store) < LEVEL_7)
+        gap = "Until the cluster has feature level 7, a change of leaders erases the timeline.";
+    else if (t->refused)
+        gap = "The latest entries could not be stored yet, so a change of leaders would lose them.";
+    if (gap != NULL)
+        LIST_ADD(a, list->n_gaps, list->gaps, (char *)gap);
+    return list;
+}
+
+static void write_entry(struct store_tx *tx, const struct store *s, const Skep__TimelineEntry *e)
+{
+    if (stored(s, e->id) != NULL)
+        store_tx_update(tx, &e->base, 0, 0);
+    else
+        store_tx_create(tx, &e->base);
+}
+
+static uint64_t run(void *core, const struct core_env *env, struct store_tx *tx)
+{
+    struct timeline *t = core;
+
+    t->now_ms = env->now_ms;
+    if (t->now_ms < MAX(t->due_ms, t->rest_ms))
+        return t->now_ms + TICK_MS;
+    CLEANUP_ARENA struct arena arena = { 0 };
+    struct timeline_entries all = timeline_all(t, env->store, &arena);
+
+    for (size_t i = timeline_bound(all, env->wall_ns, &t->extent); i < all.count; i++) {
+        struct waiting *w = find_waiting(t, all.at[i]->id);
+
+        if (stored(env->store, all.at[i]->id) != NULL)
+            store_tx_remove(tx, ENTRIES, all.at[i]->id, 0);
+        if (w != NULL)
+            forget(t, w);
+    }
+    t->rest_ms = t->now_ms + RETRY_MS;
+    if (level_of_cluster(env->store) < LEVEL_7)
+        return t->now_ms + TICK_MS;
+    Skep__TimelineEntry *extent = MESSAGE_NEW(&arena, timeline_entry);
+    size_t sent = 0;
+
+    extent->id = (char *)EXTENT_ID;
+    extent->what = MESSAGE_NEW(&arena, problem);
+    extent->what->started_at = t->extent.begin_ns;
+    extent->what->ended_at = t->extent.dropped_ns;
+    write_entry(tx, env->store, extent);
+    for (; sent < t->count && !store_tx_full(tx); sent++) {
+        write_entry(tx, env->store, t->waiting[sent].entry);
+        t->waiting[sent].sent = true;
+    }
+    t->due_ms = sent < t->count ? 0 : CORE_NEVER;
+    return t->now_ms + TICK_MS;
+}
+
+static void on_result(void *core, int rc)
+{
+    struct timeline *t = core;
+
+    for (size_t i = t->count; i-- > 0;) {
+        if (rc == 0 && t->waiting[i].sent)
+            forget(t, &t->waiting[i]);
+        else
+            t->waiting[i].sent = false;
+    }
+    t->refused = rc != 0;
+    if (t->refused)
+        t->due_ms = 0;
+    else
+        t->rest_ms = t->now_ms + TICK_MS;
+}
+
+static void start(void *core, const struct core_env *env)
+{
+    struct timeline *t = core;
+
+    t->extent = stored_extent(env);
+    t->now_ms = env->now_ms;
+    t->due_ms = CORE_NEVER;
+}
+
+static void stop(void *core)
+{
+    struct timeline *t = core;
+
+    while (t->count > 0)
+        forget(t, t->waiting);
+    memset(t, 0, sizeof(*t));
+}
+
+static void on_event(void *core, const struct store_event *ev)
+{
+    (void)core, (void)ev; /* the sources put their entries */
+}
+
+const struct core_ops timeline_ops = { .name = "timeline",
+                                       .start = start,
+                                       .stop = stop,
+                                       .on_event = on_event,
+                                       .run = run,
+                                       .on_result = on_result };
+
+void *timeline_new(void)
+{
+    return xcalloc(1, sizeof(struct timeline));
+}
+
+void timeline_free(void *core)
+{
+    stop(core);
+    free(core);
+}

@@ -1,0 +1,285 @@
+/* The timeline's bounds and pace, and the problems in it under changing leaders. */
+#include "managerd/health/core/timeline/timeline.h"
+
+#include <string.h>
+
+#include "common/model/level.h"
+#include "managerd/health/core/problems/scan.h"
+#include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define TYPE(name) SKEP__TIMELINE_ENTRY__TYPE__##name
+#define BEGIN_NS (1000 * DAY_NS)
+
+enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
+
+static struct fixture f;
+static struct timeline *t;
+static struct core_env env;
+static struct problems problems;
+static Skep__ClusterHealthResponse health;
+static struct problem_manager manager;
+static unsigned writes;
+static bool disk_full;
+
+static void new_leader(void)
+{
+    problems_deinit(&problems);
+    timeline_ops.stop(t);
+    timeline_ops.start(t, &env);
+}
+
+static void set(void *message, const char *assignments)
+{
+    spec_set_all(message, &f.arena, assignments);
+}
+
+static void setup(void)
+{
+    fixture_init(&f, 1);
+    f.wall_ns = BEGIN_NS;
+    ck_assert_int_eq(fixture_add(&f, fixture_cluster(&f, "c")), 0);
+    env = (struct core_env){ .store = f.s, .wall_ns = BEGIN_NS };
+    skep__cluster_health_response__init(&health);
+    manager = (struct problem_manager){ .node_id = "m", .answered = true };
+    writes = 0;
+    t = timeline_new();
+    new_leader();
+}
+
+static void teardown(void)
+{
+    problems_deinit(&problems);
+    timeline_free(t);
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+static void raise_level(void)
+{
+    store_tx_raise(f.tx, LEVEL_7);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+}
+
+static void no_event(void *ctx, const struct store_event *ev)
+{
+    ck_assert_msg(ctx != NULL, "an event of kind %d", (int)ev->kind);
+}
+
+static void propose(int seconds)
+{
+    env.now_ms += (uint64_t)seconds * 1000;
+    f.wall_ns = env.wall_ns += seconds * TEXT_NS_PER_S;
+    (void)timeline_ops.run(t, &env, f.tx);
+}
+
+static void commit(void)
+{
+    if (store_tx_action_count(f.tx) == 0)
+        return;
+    writes++;
+    ck_assert(!store_tx_removes(f.tx)); /* that would use the disk's reserve */
+    ck_assert_int_eq(store_tx_fit(f.tx, LEVEL_7, NULL), 0);
+    ck_assert_msg(disk_full || fixture_apply(&f, no_event, NULL) == 0, "%s", f.e.message);
+    store_tx_clear(f.tx);
+    timeline_ops.on_result(t, disk_full ? -ERR_NO_SPACE : 0);
+}
+
+static void pass(int seconds)
+{
+    propose(seconds);
+    commit();
+}
+
+static Skep__TimelineEntry *moment(Skep__TimelineEntry__Type type, const char *id)
+{
+    Skep__TimelineEntry *e = MESSAGE_NEW(&f.arena, timeline_entry);
+
+    e->type = type;
+    e->what = MESSAGE_NEW(&f.arena, problem);
+    e->what->id = (char *)id;
+    e->what->started_at = e->what->ended_at = env.wall_ns;
+    return e;
+}
+
+static void crash(const char *id)
+{
+    timeline_repeat(t, f.s, moment(TYPE(CRASH), id));
+}
+
+static const Skep__TimelineListResponse *list(void)
+{
+    const Skep__TimelineListRequest req = { .since = BEGIN_NS, .traffic = true };
+
+    return timeline_list(t, &env, &req, &f.arena);
+}
+
+static void expect(size_t entries, const char *gap)
+{
+    ck_assert_uint_eq(list()->n_entries, entries);
+    ck_assert_uint_eq(list()->n_gaps, gap != NULL);
+    ck_assert(gap == NULL || strstr(list()->gaps[0], gap) != NULL);
+}
+
+static void check_problems(int seconds)
+{
+    const struct problem_facts facts = { .store = f.s,
+                                         .now_ns = env.wall_ns,
+                                         .health = &health,
+                                         .managers = &manager,
+                                         .manager_count = 1,
+                                         .timeline = t };
+
+    problems_check(&problems, &facts);
+    pass(seconds);
+}
+
+TEST(a_day_of_crashes_and_flapping_makes_two_entries_and_few_writes)
+{
+    raise_level();
+    for (int i = 0; i < DAY_S / 5; i++) {
+        crash("web");
+        manager.disk_full = i % 2 == 0;
+        check_problems(5);
+        ck_assert_uint_gt(writes, 0);
+    }
+    pass(HOUR_S);
+    ck_assert_uint_lt(writes, 310);
+    writes = 0;
+    new_leader();
+    check_problems(DAY_S);
+    ck_assert_uint_eq(writes, 0);
+    expect(2, NULL);
+    ck_assert_uint_eq(timeline_latest(t, f.s, TYPE(CRASH), "", "web")->count, DAY_S / 5);
+    ck_assert_int_eq(timeline_latest(t, f.s, TYPE(PROBLEM), "manager-disk-full", "m")->lasted,
+                     DAY_NS / 2);
+}
+
+TEST_LOOP(a_flood_stays_in_bounds_and_spares_other_subjects, 0, 4)
+{
+    char *detail = arena_printf(&f.arena, "%0*d", _i % 2 * 5000, 0);
+
+    if (_i < 2)
+        raise_level();
+    crash("db");
+    for (int i = 1; i <= 5000; i++) {
+        Skep__TimelineEntry *e = moment(TYPE(RELEASE), "web");
+
+        e->what->detail = detail;
+        timeline_put(t, f.s, e);
+        if (i % 500 == 0)
+            pass(60);
+    }
+    if (_i < 2)
+        new_leader();
+    ck_assert_ptr_nonnull(timeline_latest(t, f.s, TYPE(CRASH), "", "db"));
+    ck_assert_uint_le(timeline_all(t, f.s, &f.arena).count, 2000);
+    ck_assert_uint_lt(protobuf_c_message_get_packed_size(&list()->base), 1600000);
+    ck_assert_ptr_nonnull(strstr(list()->gaps[0], "was full"));
+}
+
+TEST(entries_expire_but_not_by_a_jump_of_the_clock)
+{
+    raise_level();
+    for (int day = 0; day < 40; day++) {
+        crash("web");
+        pass(DAY_S);
+    }
+    expect(30, "begins");
+    for (int sign = 1; sign >= -1; sign -= 2) {
+        env.wall_ns += DAY_NS * 900 * sign;
+        crash("web");
+        pass(1);
+        ck_assert_uint_ge(list()->n_entries, 27);
+        ck_assert_int_le(timeline_latest(t, f.s, TYPE(CRASH), "", "web")->latest_at, env.wall_ns);
+    }
+}
+
+TEST(traffic_stays_for_a_day)
+{
+    raise_level();
+    crash("web");
+    for (int i = 0; i < 600; i++) {
+        timeline_put(t, f.s, moment(TYPE(TRAFFIC), ""));
+        pass(300);
+    }
+    expect(1 + 288, NULL);
+    ck_assert_uint_eq(
+        timeline_list(t, &env, &(Skep__TimelineListRequest){ 0 }, &f.arena)->n_entries, 1);
+}
+
+TEST(entries_wait_for_the_level_for_room_and_for_a_write_in_flight)
+{
+    crash("web");
+    pass(60);
+    expect(1, "level 7");
+    raise_level();
+    disk_full = true;
+    pass(60);
+    expect(1, "not be stored");
+    disk_full = false;
+    propose(60);
+    crash("web");
+    commit();
+    pass(60);
+    timeline_ops.stop(t);
+    expect(1, "no leader");
+    ck_assert_uint_eq(list()->entries[0]->count, 2);
+}
+
+TEST(a_new_leader_continues_what_is_open)
+{
+    raise_level();
+    manager.disk_full = true;
+    check_problems(60);
+    new_leader();
+    manager.disk_full = manager.answered = false;
+    check_problems(60);
+    ck_assert_int_eq(list()->entries[0]->what->ended_at, 0);
+    manager.disk_full = manager.answered = true;
+    check_problems(60);
+    ck_assert_int_eq(problems.list->open[0]->started_at, BEGIN_NS);
+    ck_assert_uint_eq(writes, 1);
+    manager.disk_full = false;
+    check_problems(1);
+    new_leader();
+    check_problems(1);
+    expect(1, NULL);
+    ck_assert_uint_eq(list()->entries[0]->count, 1);
+    ck_assert_uint_eq(problems.list->n_recent, 1);
+    ck_assert_int_eq(problems.list->recent[0]->ended_at, BEGIN_NS + 3 * MINUTE_NS);
+}
+
+TEST(an_escalation_keeps_its_time_and_its_words)
+{
+    Skep__Node *node = fixture_node(&f, "n", "w1");
+
+    set(node, "status.state=NODE_READY certificate_issued_at=1h certificate_expires_at=24001h");
+    ck_assert_int_eq(fixture_add(&f, node), 0);
+    check_problems(2 * HOUR_S);
+    check_problems(1);
+    node->certificate_expires_at += DAY_NS;
+    ck_assert_int_eq(fixture_update(&f, node), 0);
+    check_problems(1);
+    const Skep__TimelineEntry *e = list()->entries[0];
+
+    ck_assert_int_eq(e->what->started_at, BEGIN_NS);
+    ck_assert_int_eq(e->escalated_at, BEGIN_NS + 2 * HOUR_NS);
+    ck_assert_str_eq(e->what->summary, "has an expired certificate");
+}
+
+TEST(a_joining_host_is_recorded_only_if_it_takes_long)
+{
+    Skep__Node *node = fixture_node(&f, "n", "w1");
+
+    raise_level();
+    set(node, "status.state=NODE_UNKNOWN");
+    ck_assert_int_eq(fixture_add(&f, node), 0);
+    check_problems(HOUR_S);
+    expect(0, NULL);
+    check_problems(1);
+    expect(1, NULL);
+    ck_assert_int_eq(list()->entries[0]->what->started_at, BEGIN_NS);
+}
