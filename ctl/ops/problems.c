@@ -1,5 +1,7 @@
 #include "ctl/ops/problems.h"
 
+#include <string.h>
+
 #include "common/text.h"
 #include "ctl/client/role.h"
 #include "ctl/ops/floating.h"
@@ -54,9 +56,25 @@ bool problems_healthy(const Skep__ProblemListResponse *list)
     return list->n_open == 0 && list->open_omitted == 0 && list->n_unchecked == 0 && !list->frozen;
 }
 
-static json_t *text_json(struct arena *a, const char *text)
+const char *problem_safe(struct arena *a, const char *text)
 {
-    return json_string(redact_printable(a, text, TEXT_WIDTH_MAX));
+    return redact_printable(a, text, TEXT_WIDTH_MAX);
+}
+
+const char *problem_sentence(struct arena *a, const Skep__Problem *p)
+{
+    if (strcmp(p->kind, "cluster") == 0)
+        return problem_safe(a, arena_printf(a, "the cluster %s", p->summary));
+    return problem_safe(a, arena_printf(a, "%s %s %s", p->kind, p->name, p->summary));
+}
+
+json_t *problem_texts_json(struct arena *a, char *const *texts, size_t count)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, json_string(problem_safe(a, texts[i])));
+    return list;
 }
 
 static json_t *time_json(int64_t ns)
@@ -73,34 +91,29 @@ const char *problem_severity_name(const Skep__Problem *p)
     return p->severity == SKEP__PROBLEM__SEVERITY__WARNING ? "warning" : "critical";
 }
 
+json_t *problem_json(struct arena *a, const Skep__Problem *p)
+{
+    return json_pack("{ss ss ss ss ss ss ss so so}", "Code", problem_safe(a, p->code), "Severity",
+                     problem_severity_name(p), "Kind", problem_safe(a, p->kind), "ID",
+                     problem_safe(a, p->id), "Name", problem_safe(a, p->name), "Summary",
+                     problem_safe(a, p->summary), "Detail", problem_safe(a, p->detail), "StartedAt",
+                     time_json(p->started_at), "EndedAt", time_json(p->ended_at));
+}
+
 static json_t *rows_json(struct arena *a, Skep__Problem *const *problems, size_t count)
 {
     json_t *rows = json_array();
 
-    for (size_t i = 0; i < count; i++) {
-        const Skep__Problem *p = problems[i];
-        json_t *row = json_object();
-
-        (void)json_object_set_new(row, "Code", text_json(a, p->code));
-        (void)json_object_set_new(row, "Severity", json_string(problem_severity_name(p)));
-        (void)json_object_set_new(row, "Kind", text_json(a, p->kind));
-        (void)json_object_set_new(row, "ID", text_json(a, p->id));
-        (void)json_object_set_new(row, "Name", text_json(a, p->name));
-        (void)json_object_set_new(row, "Summary", text_json(a, p->summary));
-        (void)json_object_set_new(row, "Detail", text_json(a, p->detail));
-        (void)json_object_set_new(row, "StartedAt", time_json(p->started_at));
-        (void)json_object_set_new(row, "EndedAt", time_json(p->ended_at));
-        (void)json_array_append_new(rows, row);
-    }
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(rows, problem_json(a, problems[i]));
     return rows;
 }
 
 json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bool no_backups)
 {
-    json_t *o = json_object(), *unchecked = json_array();
+    json_t *o = json_object(),
+           *unchecked = problem_texts_json(a, list->unchecked, list->n_unchecked);
 
-    for (size_t i = 0; i < list->n_unchecked; i++)
-        (void)json_array_append_new(unchecked, text_json(a, list->unchecked[i]));
     (void)json_object_set_new(o, "Healthy", json_boolean(problems_healthy(list)));
     (void)json_object_set_new(o, "Frozen", json_boolean(list->frozen));
     (void)json_object_set_new(o, "Problems", rows_json(a, list->open, list->n_open));
@@ -110,6 +123,8 @@ json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bo
     (void)json_object_set_new(o, "Nodes", json_integer(list->nodes));
     (void)json_object_set_new(o, "Services", json_integer(list->services));
     (void)json_object_set_new(o, "NoBackups", json_boolean(no_backups));
+    if (list->n_advice > 0)
+        (void)json_object_set_new(o, "Advice", problem_texts_json(a, list->advice, list->n_advice));
     floating_set_json(a, o, list->floating, list->n_floating);
     return o;
 }

@@ -1,6 +1,4 @@
 /* Implements `status`, which shows the cluster's problems on one screen. */
-#include <string.h>
-
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
@@ -8,12 +6,13 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/floating.h"
 #include "ctl/ops/problems.h"
-#include "ctl/ops/redact.h"
+#include "ctl/compose/deployed.h"
+#include "ctl/show/story.h"
 #include "ctl/show/output.h"
 
 enum { EXIT_FAULTY = 2, EXIT_UNSURE = 3 };
 enum { SHORT_LIST_MAX = 6 }; /* it fits on the screen with all details */
-enum { OPEN_MAX = 8, DETAILS_MAX = 4, RECENT_MAX = 3, UNCHECKED_MAX = 3, TEXT_WIDTH_MAX = 1000 };
+enum { OPEN_MAX = 8, DETAILS_MAX = 4, RECENT_MAX = 3, UNCHECKED_MAX = 3 };
 
 static int exit_status(const Skep__ProblemListResponse *list)
 {
@@ -24,22 +23,9 @@ static int exit_status(const Skep__ProblemListResponse *list)
     return EXIT_UNSURE;
 }
 
-static const char *safe(struct ctl *c, const char *text)
-{
-    return redact_printable(&c->arena, text, TEXT_WIDTH_MAX);
-}
-
 static const char *plural(size_t count)
 {
     return count == 1 ? "" : "s";
-}
-
-/* Returns "node w1 is down". */
-static const char *sentence_of(struct ctl *c, const Skep__Problem *p)
-{
-    if (strcmp(p->kind, "cluster") == 0)
-        return safe(c, arena_printf(&c->arena, "the cluster %s", p->summary));
-    return safe(c, arena_printf(&c->arena, "%s %s %s", p->kind, p->name, p->summary));
 }
 
 static void print_headline(FILE *out, const Skep__ProblemListResponse *list, bool deployer)
@@ -77,10 +63,11 @@ static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
     for (size_t i = 0; i < shown; i++) {
         const Skep__Problem *p = list->open[i];
 
-        (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p), sentence_of(c, p),
+        (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p),
+                      problem_sentence(&c->arena, p),
                       text_format_ago(ago, MAX(list->now - p->started_at, 0)));
         if (i < detailed && p->detail[0] != '\0')
-            (void)fprintf(c->out, "  %-9s %s\n", "", safe(c, p->detail));
+            (void)fprintf(c->out, "  %-9s %s\n", "", problem_safe(&c->arena, p->detail));
     }
     if (detailed < shown && shown == list->n_open + list->open_omitted)
         (void)fprintf(c->out, "  for the other details, see 'ctl status --format json'\n");
@@ -100,8 +87,6 @@ static bool lacks_verdicts(struct ctl *c)
 
 static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, bool no_backups)
 {
-    char ago[TEXT_SHORT_MAX];
-
     print_headline(c->out, list, role_is_deployer(c->client));
     for (size_t i = 0; i < list->n_floating; i++)
         (void)fprintf(c->out, "The floating address %s.\n",
@@ -115,33 +100,70 @@ static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, b
     if (list->n_unchecked > 0)
         (void)fprintf(c->out, "\nNot checked:\n");
     for (size_t i = 0; i < list->n_unchecked && i < UNCHECKED_MAX; i++)
-        (void)fprintf(c->out, "  %s\n", safe(c, list->unchecked[i]));
+        (void)fprintf(c->out, "  %s\n", problem_safe(&c->arena, list->unchecked[i]));
     print_rest(c->out, list->n_unchecked, UNCHECKED_MAX);
+}
+
+static void print_recent(struct ctl *c, const Skep__ProblemListResponse *list)
+{
+    char ago[TEXT_SHORT_MAX];
+
     if (list->n_recent > 0)
         (void)fprintf(c->out, "\nEnded in the last hour:\n");
     for (size_t i = 0; i < list->n_recent && i < RECENT_MAX; i++)
-        (void)fprintf(c->out, "  %s (ended %s)\n", sentence_of(c, list->recent[i]),
+        (void)fprintf(c->out, "  %s (ended %s)\n", problem_sentence(&c->arena, list->recent[i]),
                       text_format_ago(ago, MAX(list->now - list->recent[i]->ended_at, 0)));
     print_rest(c->out, list->n_recent, RECENT_MAX);
+}
+
+/* Leaves *ret alone if no time is given. */
+static int read_timeline(struct ctl *c, const Skep__TimelineListResponse **ret, struct err *e)
+{
+    Skep__TimelineListRequest request = SKEP__TIMELINE_LIST_REQUEST__INIT;
+
+    if (!flags_given(c->flags, "since") && !flags_given(c->flags, "until"))
+        return 0;
+    if (compose_read_time(c, "since", &request.since, e) < 0 ||
+        compose_read_time(c, "until", &request.until, e) < 0)
+        return -ERR_INVALID;
+    if (request.since > (request.until != 0 ? request.until : c->now_ns))
+        return err_set(e, ERR_INVALID, "--since cannot be after --until, which is now by default");
+    request.traffic = flags_given(c->flags, "format");
+    return timeline_get(ctl_context(c), &request, ret, e);
 }
 
 static int system_status(struct ctl *c)
 {
     const Skep__ProblemListResponse *list = NULL;
+    const Skep__TimelineListResponse *timeline = NULL;
     struct err e = { 0 };
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     int rc = problems_get(ctl_context(c), &list, &e);
 
+    if (rc == 0)
+        rc = read_timeline(c, &timeline, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     bool no_backups = problems_lack_backups(ctl_context(c));
 
-    if (flags_given(c->flags, "format"))
-        rc = output_object(c, problems_json(&c->arena, list, no_backups));
-    else
+    if (flags_given(c->flags, "format")) {
+        json_t *o = problems_json(&c->arena, list, no_backups);
+
+        if (timeline != NULL)
+            (void)json_object_set_new(o, "Timeline", timeline_json(&c->arena, timeline));
+        rc = output_object(c, o);
+    } else {
         print_status(c, list, no_backups);
+        if (timeline != NULL)
+            story_print(c->out, &c->arena, timeline);
+        else
+            print_recent(c, list);
+        (void)fflush(c->out);
+        for (size_t i = 0; i < list->n_advice; i++)
+            (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, list->advice[i]));
+    }
     return rc != 0 ? rc : exit_status(list);
 }
 
@@ -149,9 +171,12 @@ static int system_status(struct ctl *c)
 const struct cmd command_status = {
     .name = "status", .run = system_status,
     .summary = "Show what is wrong in the cluster",
-    .details = "Lists the open problems, the worst first, and those that ended in the last hour. The exit status is 0 "
+    .details = "Lists the open problems, the worst first, and those that ended in the last hour. With a time, it tells "
+               "what happened then instead of the latter, up to 30 days back. The exit status is 0 "
                "if the cluster is healthy, 2 if something has failed, 3 if something only waits or was not checked, "
                "and 1 if the command itself failed.",
-    OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json")),
+    OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
+            STR("since", 0, NULL, NULL, "Tell what happened since a timestamp or a duration ago (\"12h\")", NULL),
+            STR("until", 0, NULL, NULL, "Tell what happened before a timestamp or a duration ago", NULL)),
 };
 /* clang-format on */

@@ -1,0 +1,183 @@
+#include "ctl/show/story.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "common/text.h"
+
+#define INDENT "            "
+
+enum { INCIDENTS_MAX = 10, LINES_MAX = 12, NAMES_MAX = 3, LOG_S = 60, LOGS_KEPT_S = 7 * 24 * 3600 };
+
+struct incident {
+    Skep__TimelineEntry **at;
+    size_t count;
+    const Skep__Problem *worst; /* the first of the highest severity */
+};
+
+/* Tells whether `by` says what `e` would say. */
+static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
+{
+    static const char *const pairs[][2] = {
+        { "task-crashed", "task-failed" },         { "memory-kill", "out-of-memory" },
+        { "requests-failed", "requests-failing" }, { "update-paused", "update-failed" },
+        { "rolled-back", "update-rolled-back" },   { "release-taken-back", "rolled-back" },
+        { "node-down", "manager-unreachable" },    { "node-down", "node-disconnected" },
+        { "node-down", "tasks-interrupted" },
+    };
+
+    if (strcmp(by->what->id, e->what->id) != 0 && strcmp(by->what->id, e->stack) != 0)
+        return false;
+    if (e->what->severity == SKEP__PROBLEM__SEVERITY__CRITICAL && e->lasted > 0 &&
+        by->lasted == 0 && by->n_services > 0)
+        return false; /* only the problem says for how long no task ran */
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        if (strcmp(by->what->code, pairs[i][0]) == 0 && strcmp(e->what->code, pairs[i][1]) == 0)
+            return true;
+    }
+    return TIMELINE_IS(by, VERDICT) && strcmp(e->what->code, "node-unfit") == 0;
+}
+
+static struct incident incident_of(struct arena *a, Skep__TimelineEntry **at, size_t count)
+{
+    struct incident in = { .worst = at[0]->what };
+
+    for (size_t i = 0; i < count; i++) {
+        size_t by = 0;
+
+        while (by < count && !covers(at[by], at[i]))
+            by++;
+        if (by == count)
+            LIST_ADD(a, in.count, in.at, at[i]);
+        if (at[i]->what->severity > in.worst->severity)
+            in.worst = at[i]->what;
+    }
+    return in;
+}
+
+/* The line of the worst problem of a code names the others, for which this returns NULL. */
+static const char *line_of(struct arena *a, const struct incident *in, size_t index)
+{
+    const Skep__TimelineEntry *e = in->at[index];
+    const char *names = "";
+    size_t others = 0;
+
+    for (size_t i = 0; i < in->count; i++) {
+        const Skep__Problem *p = in->at[i]->what;
+
+        if (!TIMELINE_IS(e, PROBLEM) || strcmp(p->code, e->what->code) != 0 || i == index)
+            continue;
+        if (p->severity > e->what->severity || (p->severity == e->what->severity && i < index))
+            return NULL;
+        if (++others <= NAMES_MAX)
+            names =
+                arena_printf(a, "%s%s %s", names, others == 1 ? "; also affected:" : ",", p->name);
+    }
+    if (others > NAMES_MAX)
+        names = arena_printf(a, "%s and %zu more", names, others - NAMES_MAX);
+    return arena_printf(a, "%s%s", timeline_text(a, e), problem_safe(a, names));
+}
+
+/* Says how likely the logs of an entry's service are to show the cause. */
+static enum blame { NONE, BYSTANDER, VICTIM, CHANGED, DIED } blame_of(const Skep__TimelineEntry *e)
+{
+    if (e == NULL || e->n_services == 0)
+        return NONE;
+    if (TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL))
+        return DIED;
+    if (TIMELINE_IS(e, PROBLEM))
+        return problem_is_fault(e->what) ? VICTIM : NONE;
+    return e->n_services == 1 && !TIMELINE_IS(e, FAILED_REQUESTS) ? CHANGED : BYSTANDER;
+}
+
+static void print_command(FILE *out, struct arena *a, const struct incident *in, int64_t now_ns)
+{
+    const Skep__TimelineEntry *e = NULL;
+    char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
+
+    for (size_t i = 0; i < in->count; i++) {
+        if (blame_of(in->at[i]) > blame_of(e))
+            e = in->at[i];
+    }
+    if (e == NULL || !problem_is_fault(in->worst))
+        return;
+    /* A release precedes the lines that matter, and a lasting fault shows in its first seconds. */
+    const Skep__Problem *p = TIMELINE_IS(e, RELEASE) ? in->worst : e->what;
+    int64_t end_s = (p->ended_at != 0 ? p->ended_at : now_ns) / TEXT_NS_PER_S + 1;
+
+    if (blame_of(e) != DIED)
+        end_s = MIN(end_s, p->started_at / TEXT_NS_PER_S + 5);
+    if (now_ns / TEXT_NS_PER_S - end_s < LOGS_KEPT_S) /* A problem lists its suspects second. */
+        (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s\n",
+                      text_format_time(since, (end_s - LOG_S) * TEXT_NS_PER_S),
+                      text_format_time(until, end_s * TEXT_NS_PER_S),
+                      problem_safe(a, e->services[TIMELINE_IS(e, PROBLEM) && e->n_services > 1]));
+}
+
+static void print_incident(FILE *out, struct arena *a, const struct incident *in)
+{
+    size_t lines = 0, omitted = 0;
+    bool host_lost = false;
+    char day[TEXT_TIME_MAX];
+
+    for (size_t i = 0; i < in->count; i++) {
+        const Skep__TimelineEntry *e = in->at[i];
+        const char *line = line_of(a, in, i);
+        struct tm t = { 0 };
+
+        (void)localtime_r(&(time_t){ e->what->started_at / TEXT_NS_PER_S }, &t);
+        if (i == 0 && strftime(day, sizeof(day), "%a %F (%Z)", &t) > 0)
+            (void)fprintf(out, "\n%s\n", day);
+        host_lost |= TIMELINE_IS(e, ADDRESS) || TIMELINE_IS(e, VERDICT) ||
+                     strcmp(e->what->code, "node-down") == 0 ||
+                     strncmp(e->what->code, "tasks-", 6) == 0;
+        if (line == NULL || lines >= LINES_MAX + (TIMELINE_IS(e, FAILED_REQUESTS) ? 3u : 0)) {
+            omitted += line != NULL;
+            continue;
+        }
+        lines++;
+        (void)fprintf(out, "  %02d:%02d:%02d  %s\n", t.tm_hour, t.tm_min, t.tm_sec, line);
+        /* A problem's detail is mostly outdated advice, so it appears only for lack of another
+         * cause. */
+        if (e->what->detail[0] != '\0' &&
+            (!TIMELINE_IS(e, PROBLEM) || (in->count == 1 && e->what->ended_at != 0)))
+            (void)fprintf(out, INDENT "%s%s\n", TIMELINE_IS(e, PROBLEM) ? "At that time: " : "",
+                          problem_safe(a, e->what->detail));
+    }
+    if (omitted > 0)
+        (void)fprintf(out, INDENT "and %zu more; add '--format json' to see all\n", omitted);
+    if (host_lost && problem_is_fault(in->worst))
+        (void)fprintf(out, INDENT
+                      "Requests that reached no proxy, as at a lost host, are not counted.\n");
+}
+
+void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *list)
+{
+    struct incident *all = arena_array(a, list->n_entries + 1, sizeof(*all));
+    size_t count = 0;
+
+    for (size_t i = 0, end = 0; i < list->n_entries; i = end) {
+        end = timeline_incident_end(list, i);
+        all[count++] = incident_of(a, list->entries + i, end - i);
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t ahead = 0; /* the worse incidents, and the later ones that are as bad */
+
+        for (size_t k = 0; k < count; k++)
+            ahead += all[k].worst->severity + (k > i) > all[i].worst->severity;
+        if (ahead < INCIDENTS_MAX) {
+            print_incident(out, a, &all[i]);
+            print_command(out, a, &all[i], list->now);
+        }
+    }
+    (void)fputs(count > 0 ? "\n" : "\nNothing is recorded for that time.\n", out);
+    if (count > INCIDENTS_MAX)
+        (void)fprintf(out,
+                      "These are the %d worst or latest of %zu incidents. For the others, narrow "
+                      "--since and --until, or add '--format json'.\n",
+                      INCIDENTS_MAX, count);
+    for (size_t i = 0; i < list->n_gaps; i++)
+        (void)fprintf(out, "%s\n", problem_safe(a, list->gaps[i]));
+    (void)fputs(
+        "Failed requests appear only for outages of HTTPS routes, not of published ports.\n", out);
+}
