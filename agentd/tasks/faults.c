@@ -65,11 +65,7 @@ static void look(struct task_entry *en, struct pauses *pauses, uint64_t now_ms)
     struct fault_watch *w = &en->fault_watch;
     Skep__TaskFault found = SKEP__TASK_FAULT__INIT;
     CLEANUP_FREE char *cgroup = freezer_find(en->task.container.id, en->task.container.pid);
-    uint64_t kills = cgroup != NULL ? freezer_memory_kills(cgroup) : 0;
 
-    if (kills > w->kills && w->look_at_ms != 0) /* the first look cannot tell their age */
-        w->kill_shown_until_ms = now_ms + 2 * (uint64_t)FAULTS_PERIOD_MS;
-    w->kills = kills;
     if (is_frozen(&en->task, cgroup, pauses, now_ms)) {
         found.kind = SKEP__TASK_FAULT__KIND__FROZEN;
     } else if (!find_closed_port(en, &found)) {
@@ -132,14 +128,6 @@ void faults_report(const struct task_table *table, struct pauses *pauses, uint64
             continue;
         if (is_undecided(&en->fault_watch))
             health->tasks_checked = false;
-        if (now_ms < en->fault_watch.kill_shown_until_ms &&
-            health->n_task_faults < LISTED_MAX / 2) {
-            Skep__TaskFault *killed = MESSAGE_NEW(a, task_fault);
-
-            killed->task_id = en->id;
-            killed->kind = SKEP__TASK_FAULT__KIND__MEMORY_KILL;
-            health->task_faults[health->n_task_faults++] = killed;
-        }
         if (!en->fault_watch.lasting)
             continue;
         if (health->n_task_faults < LISTED_MAX)

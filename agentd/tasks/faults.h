@@ -1,5 +1,5 @@
 /* Finds what keeps running tasks from working although their state does not show it: a published
- * port that no client can reach, a frozen container, or a killed process. Loop thread. */
+ * port that no client can reach, or a frozen container. Loop thread. */
 #ifndef SKEP_AGENTD_TASKS_FAULTS_H
 #define SKEP_AGENTD_TASKS_FAULTS_H
 

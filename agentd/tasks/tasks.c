@@ -15,6 +15,7 @@
 #include "agentd/tasks/ready/ready.h"
 #include "agentd/tasks/relay.h"
 #include "agentd/tasks/requests.h"
+#include "agentd/tasks/usage.h"
 #include "agentd/session/core/plain.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -26,6 +27,7 @@ enum {
 
 struct tasks {
     struct agent *ag;
+    struct usage *usage;
     struct loop_timer retry_timer, excused_timer;
     uint64_t retry_at_ms;
     bool draining;
@@ -223,6 +225,11 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
     fence_track(t->ag->fence, en);
     step(t, en, *ev, &fx);
     note_start(t, en);
+    if (ev->facts != NULL) /* as after a start, or the engine's event of a kill */
+        (void)usage_measure(t->usage, en);
+    if (before >= SKEP__TASK_STATE__TASK_STARTING && !task_is_terminal(before) &&
+        task_is_terminal(en->task.state))
+        usage_note_end(t->usage, en);
     fence_track(t->ag->fence, en);
     ready_track(t->ag->ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
@@ -586,6 +593,7 @@ static void init(struct agent *ag)
     struct tasks *t = xcalloc(1, sizeof(*t));
 
     t->ag = ag;
+    t->usage = usage_new(ag->loop, &ag->table);
     ag->tasks = t;
     ag->executor = new_executor(ag);
     ag->fence = fence_new(ag, on_leases);
@@ -603,6 +611,7 @@ static void tasks_destroy(struct agent *ag)
 
     loop_timer_cancel(ag->loop, &t->retry_timer);
     loop_timer_cancel(ag->loop, &t->excused_timer);
+    usage_free(t->usage);
     free(t->started_dir);
     free(t);
     ready_free(ag->ready);
@@ -629,6 +638,7 @@ static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *re
 static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
 {
     faults_report(&ag->table, ag->pauses, loop_now_ms(ag->loop), a, health);
+    usage_report(ag->tasks->usage, a, health);
 }
 
 static void on_networks_changed(struct agent *ag)

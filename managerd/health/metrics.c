@@ -14,6 +14,7 @@
 #include "managerd/model/exposition.h"
 #include "managerd/model/spec.h"
 #include "managerd/store/each.h"
+#include "managerd/tasks/part.h"
 
 /* ---- this process ---- */
 
@@ -280,7 +281,8 @@ void metrics_call(struct incoming *in)
         put_store(&x, replica_store(calls->replica));
         raft_node_status(replica_raft(calls->replica), &status);
         if (status.state == RAFT_LEADER)
-            object_metrics_write(&x, replica_store(calls->replica), &limits,
+            object_metrics_write(&x, replica_store(calls->replica),
+                                 replica_dispatcher(calls->replica), &limits,
                                  replica_env(calls->replica).wall_ns);
         if (replica_leading(calls->replica))
             object_metrics_write_problems(&x, problem_calls_list(calls));

@@ -10,6 +10,8 @@
 #include "managerd/store/each.h"
 
 enum { LABEL_BYTES = 64 };
+/* The usage gets what the services' other metrics leave of their share of a message. */
+enum { SERVICES_BYTES_MAX = 1750 << 10, USAGE_ROW_BYTES = 400 };
 
 /* Copies the start of a text that anybody may have chosen. Bytes outside printable ASCII are
  * replaced, because Prometheus rejects a whole scrape for one invalid UTF-8 sequence. */
@@ -28,7 +30,7 @@ static void copy_label(const char *text, char ret[LABEL_BYTES])
 /* ---- services ---- */
 
 struct service_row {
-    const char *name;
+    const char *id, *name;
     char stack[LABEL_BYTES];
     const char *update; /* NULL: there is none to report */
     bool counted;       /* the state, desired and running are known */
@@ -61,6 +63,7 @@ static void describe_service(const struct store *s, const Skep__Service *service
 
     *row = (struct service_row){ .name = object_name(&service->base), .counted = true };
     copy_label(access_stack_label(service->spec->annotations), row->stack);
+    row->id = service->id;
     row->job = service_is_job(service->spec);
     if (service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
         return;
@@ -99,8 +102,30 @@ static void put_service(struct exposition *x, const struct service_row *row, uin
         exposition_sample(x, (double)value, "service", row->name, "stack", row->stack, NULL);
 }
 
-/* Returns the number of services whose replicas were left out. */
-static size_t put_services(struct exposition *x, const struct store *s,
+static void put_usage(struct exposition *x, const struct store *s, struct dispatcher *d,
+                      const struct service_row *rows, size_t count)
+{
+    exposition_family(x, "skep_service_cpu_seconds_total",
+                      "Processor time of a service's or job's tasks, including ended ones.");
+    for (const struct service_row *row = rows; row < rows + count; row++) {
+        double seconds = dispatcher_cpu_seconds(d, row->id);
+
+        if (seconds >= 0)
+            exposition_sample(x, seconds, "service", row->name, "stack", row->stack, NULL);
+    }
+    exposition_family(x, "skep_service_memory_bytes",
+                      "Memory of the tasks on nodes that are not down, as docker stats counts it. "
+                      "Absent if none runs, or if one is not measured.");
+    for (const struct service_row *row = rows; row < rows + count; row++) {
+        double bytes = row->counted ? dispatcher_memory_bytes(d, s, row->id) : 0;
+
+        if (bytes > 0)
+            exposition_sample(x, bytes, "service", row->name, "stack", row->stack, NULL);
+    }
+}
+
+/* Returns the number of services whose replicas or usage were left out. */
+static size_t put_services(struct exposition *x, const struct store *s, struct dispatcher *d,
                            const struct object_metrics_limits *limits, int64_t now_ns)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
@@ -143,7 +168,10 @@ static size_t put_services(struct exposition *x, const struct store *s,
         if (rows[i].counted)
             exposition_sample(x, 1, "service", rows[i].name, "stack", rows[i].stack, "state",
                               verdict_state_name(rows[i].state), NULL);
-    return omitted;
+    size_t room = (size_t)MAX(SERVICES_BYTES_MAX - ftell(x->out), 0L) / USAGE_ROW_BYTES;
+
+    put_usage(x, s, d, rows, d != NULL ? MIN(shown, room) : 0);
+    return MAX(omitted, count - MIN(shown, room));
 }
 
 /* ---- nodes ---- */
@@ -246,10 +274,10 @@ static size_t put_nodes(struct exposition *x, const struct store *s,
     return count - shown;
 }
 
-void object_metrics_write(struct exposition *x, const struct store *s,
+void object_metrics_write(struct exposition *x, const struct store *s, struct dispatcher *d,
                           const struct object_metrics_limits *limits, int64_t now_ns)
 {
-    size_t services = put_services(x, s, limits, now_ns);
+    size_t services = put_services(x, s, d, limits, now_ns);
     size_t nodes = put_nodes(x, s, limits);
 
     exposition_family(x, "skep_metrics_omitted",

@@ -3,7 +3,7 @@
 #define SKEP_MANAGERD_HEALTH_OBJECT_METRICS_H
 
 #include "managerd/model/exposition.h"
-#include "managerd/store/store.h"
+#include "managerd/tasks/core/dispatcher/dispatcher.h"
 #include "proto/problems.pb-c.h"
 
 /* The text must fit into one RPC message, and is written on the main loop. */
@@ -14,7 +14,7 @@ struct object_metrics_limits {
     size_t tasks; /* that are counted for services, and likewise for nodes */
 };
 
-void object_metrics_write(struct exposition *x, const struct store *s,
+void object_metrics_write(struct exposition *x, const struct store *s, struct dispatcher *d,
                           const struct object_metrics_limits *limits, int64_t now_ns);
 void object_metrics_write_problems(struct exposition *x, const Skep__ProblemListResponse *list);
 

@@ -26,7 +26,6 @@ struct fault_watch { /* the part of agentd/tasks/faults.c */
     int32_t pid; /* of the process that has the fault; 0: there is no fault */
     bool lasting;
     Skep__TaskFault fault;
-    uint64_t kills, kill_shown_until_ms; /* of processes, for lack of memory */
 };
 
 struct task_entry {
@@ -38,6 +37,10 @@ struct task_entry {
     const char *mirror_wait; /* as in the inputs of the last step; a static text */
     bool mirror_lost;        /* stays set if the mirror returns */
     struct fault_watch fault_watch;
+    struct {
+        bool measured;
+        uint64_t cpu_us, memory_bytes, kills;
+    } use;                     /* as agentd/tasks/usage.c has last read it */
     int seen_pid;              /* agentd/checks has found this process alive */
     bool was_missed;           /* but not at its last look */
     int64_t status_at_ns;      /* wall clock of the last change of status */

@@ -101,17 +101,42 @@ static bool file_has(const char *cgroup, const char *name, const char *text)
     return buf_read_file(&content, path, NULL) == 0 && strstr(buf_str(&content), text) != NULL;
 }
 
-uint64_t freezer_memory_kills(const char *cgroup)
+/* Reads the number that follows the key's first occurrence. */
+static bool read_number(const char *folder, const char *name, const char *key, uint64_t *ret)
 {
-    static const char key[] = "\noom_kill ";
-    CLEANUP_FREE char *path =
-        host_version() == &v2
-            ? xasprintf("%s/memory.events", cgroup)
-            : xasprintf("/sys/fs/cgroup/memory%s/memory.oom_control", cgroup + strlen(v1.mount));
+    CLEANUP_FREE char *path = xasprintf("%s/%s", folder, name);
     CLEANUP_BUF struct buf text = BUF_INIT(FILE_BYTES_MAX);
     const char *line = buf_read_file(&text, path, NULL) == 0 ? strstr(buf_str(&text), key) : NULL;
 
-    return line != NULL ? strtoull(line + strlen(key), NULL, 10) : 0;
+    if (line != NULL)
+        *ret = strtoull(line + strlen(key), NULL, 10);
+    return line != NULL;
+}
+
+bool freezer_read_use(const char *cgroup, struct cgroup_use *use)
+{
+    const bool old = host_version() == &v1;
+    const char *path = cgroup + strlen(old ? v1.mount : v2.mount);
+    CLEANUP_FREE char *cpu = xasprintf("%s%s%s", v2.mount, old ? "/cpuacct" : "", path);
+    CLEANUP_FREE char *memory = xasprintf("%s%s%s", v2.mount, old ? "/memory" : "", path);
+    uint64_t time, all, cache;
+
+    if (!read_number(cpu, old ? "cpuacct.usage" : "cpu.stat", old ? "" : "usage_usec ", &time))
+        return false;
+    use->cpu_us = old ? time / 1000 : time;
+    (void)read_number(memory, old ? "memory.oom_control" : "memory.events", "\noom_kill ",
+                      &use->kills);
+    if (read_number(memory, old ? "memory.usage_in_bytes" : "memory.current", "", &all) &&
+        read_number(memory, "memory.stat", old ? "total_inactive_file " : "inactive_file ", &cache))
+        use->memory_bytes = cache < all ? all - cache : all; /* as `docker stats` counts */
+    return true;
+}
+
+uint64_t freezer_host_kills(void)
+{
+    uint64_t kills;
+
+    return read_number("/proc", "vmstat", "\noom_kill ", &kills) ? kills : 0;
 }
 
 bool freezer_is_set(const char *cgroup)

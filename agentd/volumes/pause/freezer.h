@@ -1,5 +1,5 @@
-/* Freezes and thaws a container through its cgroup, of version 1 or 2. The engine's own pause can
- * deadlock with an exec, ends a health check's start period, and restarts its timer.
+/* Freezes, thaws and measures a container through its cgroup, of version 1 or 2. The engine's own
+ * pause can deadlock with an exec, ends a health check's start period, and restarts its timer.
  *
  * A cgroup is named by its folder. Any thread may call these functions. */
 #ifndef SKEP_AGENTD_VOLUMES_PAUSE_FREEZER_H
@@ -28,7 +28,13 @@ int freezer_watchdog_start(struct child *w, const char *cgroup, uint32_t limit_m
                            struct err *e) MUST_CHECK;
 /* Ends the watchdog, if there is one, and leaves the cgroup as it is. */
 void freezer_watchdog_stop(struct child *w);
-/* Returns how many processes of the group were killed for lack of memory; 0 if that is unknown. */
-uint64_t freezer_memory_kills(const char *cgroup);
+
+struct cgroup_use {
+    uint64_t cpu_us, memory_bytes, kills; /* the kills are those for lack of memory */
+};
+/* Updates the figures that the kernel offers. Returns false if not even the time is among them. */
+bool freezer_read_use(const char *cgroup, struct cgroup_use *use);
+/* Returns how many processes this host has killed for lack of memory; 0 if that is unknown. */
+uint64_t freezer_host_kills(void);
 
 #endif

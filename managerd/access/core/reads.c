@@ -252,6 +252,7 @@ static void limit_health(const struct access_call *call, void *answer)
     for (size_t i = 0; i < health->n_nodes; i++) {
         Skep__NodeHealth *node = health->nodes[i];
 
+        node->unbounded_logs = 0;
         KEEP(node, silent_paths, shows_id(call, KIND(NETWORK), item->network_id));
         KEEP(node, task_faults, shows_id(call, KIND(TASK), item->task_id));
         if (node->proxy != NULL)

@@ -10,7 +10,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/store/revisions.h"
 
-enum { SERVICES_MAX = 12, CLUES_MAX = 3 };
+enum { SERVICES_MAX = 12, CLUES_MAX = 3, KILL_CLUE_MS = 60 * 1000 };
 #define CHANGE_RECENT_NS (5 * MINUTE_NS)
 
 struct search {
@@ -90,6 +90,7 @@ static void add_clue(struct search *c, const ProtobufCMessage *o, const char *fa
 static void look_for_faults(struct search *c, const Skep__Service *service)
 {
     const struct scan *s = c->s;
+    const struct core_env *env = s->facts->env;
     const Skep__Problem *p = fault_of(s, service->id);
     struct store_iter it = { 0 };
 
@@ -100,15 +101,18 @@ static void look_for_faults(struct search *c, const Skep__Service *service)
     for (const Skep__Task *t = store_service_tasks(s->store, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         const Skep__Node *n = task_is_live(t) ? store_node(s->store, t->node_id) : NULL;
-        const Skep__NodeHealth *h = n != NULL ? facts_heartbeat(s->facts, n->id) : NULL;
+        const Skep__NodeHealth *h =
+            n != NULL && env != NULL && env->heartbeat != NULL
+                ? env->heartbeat(env->dispatcher_ctx, n->id, &(uint64_t){ 0 })
+                : NULL;
 
         if (n != NULL && n->fitness != NULL && n->fitness->fault != HOST_CHECK(NONE) &&
             n->fitness->fault <= HOST_CHECK(PATH) && !n->fitness->recovering)
             add_clue(c, &n->base, "is a host of these tasks and has a fault; see",
                      "node inspect --pretty");
-        for (size_t i = 0; h != NULL && i < h->n_task_faults; i++) {
-            if (h->task_faults[i]->kind == SKEP__TASK_FAULT__KIND__MEMORY_KILL &&
-                strcmp(h->task_faults[i]->task_id, t->id) == 0)
+        for (size_t i = 0; h != NULL && i < h->n_memory_kills; i++) {
+            if (h->memory_kills[i]->age_ms < KILL_CLUE_MS &&
+                strcmp(h->memory_kills[i]->task_id, t->id) == 0)
                 add_clue(c, &service->base,
                          "had a process killed for lack of memory; if its limit is too low, run",
                          "service update --limit-memory SIZE");

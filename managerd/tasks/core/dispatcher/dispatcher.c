@@ -35,6 +35,7 @@ static void dispatcher_stop(void *core)
     node_changes_clear(&d->changes);
     node_changes_clear(&d->changes_flying);
     known_clear(&d->left);
+    known_clear(&d->measured);
     known_clear(&d->unheard);
     report_queue_clear(d, &d->waiting);
     report_queue_clear(d, &d->flying);
@@ -104,6 +105,8 @@ static void dispatcher_on_event(void *core, const struct store_event *ev)
         assign_mark(d, ev);
     if (ev->kind == SKEP__KIND__KIND_PROJECT && ev->action == STORE_CREATE)
         assign_note_protection(d, (const Skep__Project *)ev->after);
+    if (ev->kind == SKEP__KIND__KIND_SERVICE && ev->action == STORE_REMOVE)
+        (void)known_remove(&d->measured, object_id(ev->before));
     if (ev->kind == SKEP__KIND__KIND_CLUSTER)
         logins_mark(d, (const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after);
     if (ev->kind == SKEP__KIND__KIND_NODE)

@@ -192,7 +192,11 @@ enum { DISPATCHER_NODE_FINDINGS_MAX = 16, DISPATCHER_FINDINGS_MAX = 2000 };
 /* Returns what a connected node has measured, or NULL. The context is the dispatcher. */
 const Skep__NodeHealth *dispatcher_heartbeat(void *ctx, const char *node_id,
                                              uint64_t *ret_heard_ms);
-/* Lists what the connected nodes have measured, without their checks. */
+/* Returns a service's processor time under this leader, or -1 if no node has measured it. */
+double dispatcher_cpu_seconds(const struct dispatcher *d, const char *service_id);
+/* Returns the memory of a service's tasks, or 0 if that of a running one is unknown. */
+double dispatcher_memory_bytes(struct dispatcher *d, const struct store *s, const char *service_id);
+/* Lists what the connected nodes have measured, without their checks, services and kills. */
 void dispatcher_health(const struct dispatcher *d, struct arena *a,
                        Skep__ClusterHealthResponse *ret);
 

@@ -3,6 +3,7 @@
 
 #include "common/message.h"
 #include "common/utf8.h"
+#include "managerd/model/spec.h"
 #include "managerd/tasks/core/dispatcher/dispatcher.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
@@ -99,12 +100,106 @@ static Skep__ProxyHealth *fit_proxy(struct arena *a, Skep__ProxyHealth *proxy, s
     return brief;
 }
 
-void health_take(struct session *s, const Skep__NodeHealth *sent)
+enum { SERVICES_MAX = 2000, KILLS_MAX = 64, KILL_AGE_MS_MAX = 3600 * 1000, NODE_TASKS_MAX = 20000 };
+
+static void take_kills(struct arena *a, const struct store *store, const char *node_id,
+                       Skep__NodeHealth *kept, const Skep__NodeHealth *sent)
+{
+    for (size_t i = 0; i < MIN(sent->n_memory_kills, (size_t)KILLS_MAX); i++) {
+        const Skep__MemoryKill *k = sent->memory_kills[i];
+        const Skep__Task *t = store_task(store, k->task_id);
+
+        if (t != NULL &&
+            (strcmp(t->node_id, node_id) != 0 || strcmp(t->service_id, k->service_id) != 0))
+            continue;
+        if (id_valid(k->task_id) && id_valid(k->service_id) && k->count > 0 &&
+            k->age_ms <= KILL_AGE_MS_MAX)
+            LIST_ADD(a, kept->n_memory_kills, kept->memory_kills, known_part(a, &k->base));
+    }
+}
+
+struct service_time {
+    struct known_id head;
+    double seconds;
+};
+
+static struct service_time *time_of(const struct dispatcher *d, const char *service_id)
+{
+    struct known_id *head;
+
+    HASH_FIND_STR(d->measured, service_id, head);
+    return (struct service_time *)head;
+}
+
+static int compare_usage(const void *service_id, const void *item)
+{
+    return strcmp(service_id, (*(Skep__ServiceUsage *const *)item)->service_id);
+}
+
+static Skep__ServiceUsage usage_in(const Skep__NodeHealth *h, const char *service_id)
+{
+    Skep__ServiceUsage **found = NULL;
+
+    if (h != NULL && h->n_services > 0)
+        found = bsearch(service_id, h->services, h->n_services, sizeof(void *), compare_usage);
+    return found != NULL ? **found : (Skep__ServiceUsage){ 0 };
+}
+
+/* Adds only the rise between two heartbeats of one session, so that the sum neither falls nor jumps
+ * when agents and leaders come and go. */
+static void add_time(struct dispatcher *d, const Skep__NodeHealth *last,
+                     const Skep__ServiceUsage *u)
+{
+    struct service_time *sum = time_of(d, u->service_id);
+    uint64_t last_us = usage_in(last, u->service_id).cpu_us;
+
+    if (sum == NULL) {
+        sum = xcalloc(1, sizeof(*sum));
+        memcpy(sum->head.id, u->service_id, ID_CHARS);
+        HASH_ADD_STR(d->measured, id, &sum->head);
+    }
+    if (last != NULL && u->cpu_us > last_us)
+        sum->seconds += (double)(u->cpu_us - last_us) / 1e6;
+}
+
+double dispatcher_cpu_seconds(const struct dispatcher *d, const char *service_id)
+{
+    const struct service_time *sum = time_of(d, service_id);
+
+    return sum != NULL ? sum->seconds : -1;
+}
+
+double dispatcher_memory_bytes(struct dispatcher *d, const struct store *s, const char *service_id)
+{
+    struct known_id *counted = NULL;
+    struct store_iter it;
+    bool complete = true;
+    double sum = 0;
+
+    for (const Skep__Task *t = store_service_tasks(s, service_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const Skep__Node *node = store_node(s, t->node_id);
+
+        if (t->status->state > SKEP__TASK_STATE__TASK_RUNNING || node == NULL || node_is_down(node))
+            continue;
+        const Skep__NodeHealth *h = dispatcher_heartbeat(d, node->id, &(uint64_t){ 0 });
+        uint64_t bytes = usage_in(h, service_id).memory_bytes;
+
+        complete &= bytes > 0 || t->status->state != SKEP__TASK_STATE__TASK_RUNNING;
+        sum += known_has(counted, node->id) ? 0 : (double)bytes;
+        known_add(&counted, node->id);
+    }
+    known_clear(&counted);
+    return complete ? sum : 0;
+}
+
+void health_take(struct dispatcher *d, const struct store *store, struct session *s,
+                 const Skep__NodeHealth *sent)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__NodeHealth kept = SKEP__NODE_HEALTH__INIT;
+    CLEANUP_FREE Skep__NodeHealth *last = TAKE_PTR(s->health);
 
-    free(TAKE_PTR(s->health));
     if (sent == NULL)
         return;
     if (sent->usage != NULL) {
@@ -125,6 +220,18 @@ void health_take(struct session *s, const Skep__NodeHealth *sent)
     }
     take_findings(&a, &kept, sent);
     take_checks(&a, &kept, sent);
+    take_kills(&a, store, s->node_id, &kept, sent);
+    kept.unbounded_logs = MIN(sent->unbounded_logs, (uint32_t)NODE_TASKS_MAX);
+    for (size_t i = 0; i < MIN(sent->n_services, (size_t)SERVICES_MAX); i++) {
+        const Skep__ServiceUsage *u = sent->services[i];
+
+        if (i > 0 && compare_usage(u->service_id, &sent->services[i - 1]) <= 0)
+            break; /* usage_in() needs their order */
+        if (id_valid(u->service_id) && store_service(store, u->service_id) != NULL) {
+            add_time(d, last, u);
+            LIST_ADD(&a, kept.n_services, kept.services, known_part(&a, &u->base));
+        }
+    }
     s->health = (Skep__NodeHealth *)message_clone(&kept.base);
 }
 
@@ -153,7 +260,7 @@ void dispatcher_health(const struct dispatcher *d, struct arena *a,
         Skep__NodeHealth node = s->health != NULL ? *s->health : nothing;
 
         node.node_id = arena_strdup(a, s->node_id);
-        node.n_checks = 0;
+        node.n_checks = node.n_services = node.n_memory_kills = 0;
         node.tasks_checked = node.tasks_checked && s->unreported_ns == 0;
         node.n_silent_paths = MIN(node.n_silent_paths, paths_left);
         paths_left -= node.n_silent_paths;

@@ -172,8 +172,9 @@ struct dispatcher {
     struct map by_node;       /* the same sessions, by node id */
     struct node_change *changes;
     struct node_change *changes_flying;
-    struct known_id *left;    /* nodes that have left the swarm and are still in the store */
-    struct known_id *unheard; /* nodes whose place is so */
+    struct known_id *left;     /* nodes that have left the swarm and are still in the store */
+    struct known_id *unheard;  /* nodes whose place is so */
+    struct known_id *measured; /* services, each the head of a struct service_time */
     struct report_queue waiting, flying, done;
     size_t report_count;
     uint64_t next_scan_ms, next_orphan_ms;
@@ -275,7 +276,8 @@ bool files_answer(struct session *s, struct assignments *an, const Skep__Task *t
 void files_take_back(struct session *s, struct assignments *an);
 
 /* health.c: keeps a bounded copy of what the session's agent has sent, which may be NULL. */
-void health_take(struct session *s, const Skep__NodeHealth *sent);
+void health_take(struct dispatcher *d, const struct store *store, struct session *s,
+                 const Skep__NodeHealth *sent);
 
 /* logins.c */
 /* Returns the cluster's login for t's image while t may have to pull it, and "" otherwise. */

@@ -259,7 +259,7 @@ int dispatcher_open(struct dispatcher *d, const struct dispatcher_call *c,
     reunion_join(d, s, c->env->now_ms);
     session_return_calls(d, s);
     assign_forget(s);
-    health_take(s, NULL);
+    free(TAKE_PTR(s->health));
     s->id = id_from_prng(c->env->prng);
     (void)snprintf(s->boot_id, sizeof(s->boot_id), "%s", req->boot_id);
     s->fingerprint = req->fingerprint;
@@ -310,7 +310,7 @@ int dispatcher_beat(struct dispatcher *d, const struct dispatcher_call *c,
     if (s == NULL)
         return -ERR_STALE;
     s->managers_told = d->managers_version;
-    health_take(s, req->health);
+    health_take(d, c->env->store, s, req->health);
     if (req->description != NULL)
         queue_ready(d, c, req->description);
     *ret_beat_ms = s->beat_ms = next_beat_ms(d, c->env);

@@ -4,6 +4,7 @@
 
 #include "agentd/session/host_usage.h"
 #include "test/lib/dispatcher_rig.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 
@@ -121,5 +122,98 @@ TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
     ck_assert(!all.nodes[0]->tasks_checked);
     ck_assert_uint_eq(all.nodes[0]->n_silent_paths, 0);
     send_health(&r, agent, &sent);
+    dispatcher_rig_deinit(&r);
+}
+
+static void send_usage(struct dispatcher_rig *r, struct net_agent *a, uint64_t seconds,
+                       uint64_t bytes)
+{
+    Skep__NodeHealth sent = SKEP__NODE_HEALTH__INIT;
+    Skep__ServiceUsage u = SKEP__SERVICE_USAGE__INIT;
+
+    u.service_id = (char *)SOME_ID;
+    u.cpu_us = seconds * 1000000;
+    u.memory_bytes = bytes;
+    sent.services = (Skep__ServiceUsage *[]){ &u, &u }; /* the repetition must not count */
+    sent.n_services = 2;
+    send_health(r, a, &sent);
+}
+
+static void usage_is(struct dispatcher_rig *r, int seconds, int bytes)
+{
+    ck_assert_int_eq((int)dispatcher_cpu_seconds(r->d, SOME_ID), seconds);
+    ck_assert_int_eq((int)dispatcher_memory_bytes(r->d, r->core.f.s, SOME_ID), bytes);
+}
+
+static void start_two_nodes(struct dispatcher_rig *r)
+{
+    const char *const tasks[] = { SOME_ID, "t2", "t3" };
+
+    dispatcher_rig_init(r);
+    dispatcher_rig_node(r, "n1", 1);
+    dispatcher_rig_node(r, "n2", 2);
+    dispatcher_rig_service(r, SOME_ID, "", false);
+    for (size_t i = 0; i < ARRAY_LEN(tasks); i++) {
+        dispatcher_rig_task(r, tasks[i], SOME_ID, i < 2 ? "n1" : "n2", "");
+        dispatcher_rig_task_state(r, tasks[i], SKEP__TASK_STATE__TASK_RUNNING);
+    }
+}
+
+TEST(processor_time_neither_falls_nor_jumps_and_memory_is_whole_or_absent)
+{
+    struct dispatcher_rig r;
+
+    start_two_nodes(&r);
+    struct net_agent *one = dispatcher_rig_agent(&r, "n1"), *two = dispatcher_rig_agent(&r, "n2");
+
+    usage_is(&r, -1, 0);
+    send_usage(&r, one, 500, 10);
+    usage_is(&r, 0, 0);
+    send_usage(&r, two, 700, 20);
+    send_usage(&r, two, 703, 20);
+    send_usage(&r, one, 501, 10);
+    usage_is(&r, 4, 30);
+    one = dispatcher_rig_agent(&r, "n1");
+    usage_is(&r, 4, 0);
+    send_usage(&r, one, 900, 10);
+    send_usage(&r, one, 1, 10);
+    dispatcher_rig_node_state(&r, "n2", SKEP__NODE_STATE__NODE_DOWN);
+    usage_is(&r, 4, 10);
+    dispatcher_rig_new_leader(&r);
+    one = dispatcher_rig_agent(&r, "n1");
+    send_usage(&r, one, 50, 10);
+    usage_is(&r, 0, 10);
+    core_rig_remove(&r.core, SKEP__KIND__KIND_SERVICE, SOME_ID);
+    send_usage(&r, one, 60, 10);
+    usage_is(&r, -1, 0);
+    dispatcher_rig_deinit(&r);
+}
+
+TEST(kills_are_bounded_and_of_the_nodes_own_tasks_and_stay_on_the_leader)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ClusterHealthResponse all = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    Skep__NodeHealth sent = SKEP__NODE_HEALTH__INIT;
+    struct dispatcher_rig r;
+    uint64_t heard_ms;
+
+    start_two_nodes(&r);
+    spec_set_all(&sent.base, &a, "unbounded_logs=3 services[0].service_id=" SOME_ID);
+    for (uint32_t i = 0; i < 100; i++) {
+        Skep__MemoryKill *k = MESSAGE_NEW(&a, memory_kill);
+
+        k->service_id = (char *)SOME_ID;
+        k->task_id = (char *)(i == 1 ? "no id" : SOME_ID);
+        k->age_ms = i == 2 ? UINT64_MAX : 0;
+        k->count = i;
+        LIST_ADD(&a, sent.n_memory_kills, sent.memory_kills, k);
+    }
+    send_health(&r, dispatcher_rig_agent(&r, "n1"), &sent);
+    send_health(&r, dispatcher_rig_agent(&r, "n2"), &sent);
+    ck_assert_uint_eq(dispatcher_heartbeat(r.d, "n1", &heard_ms)->n_memory_kills, 61);
+    ck_assert_uint_eq(dispatcher_heartbeat(r.d, "n2", &heard_ms)->n_memory_kills, 0);
+    dispatcher_health(r.d, &a, &all);
+    ck_assert_uint_eq(all.nodes[0]->n_memory_kills + all.nodes[0]->n_services, 0);
+    ck_assert_uint_eq(all.nodes[0]->unbounded_logs, 3);
     dispatcher_rig_deinit(&r);
 }

@@ -49,7 +49,7 @@ static void scrape(size_t rows, size_t tasks)
     struct exposition x = { .out = open_memstream(&text, &size) };
 
     ck_assert_ptr_nonnull(x.out);
-    object_metrics_write(&x, f.s, &limits, f.wall_ns);
+    object_metrics_write(&x, f.s, NULL, &limits, f.wall_ns);
     ck_assert_int_eq(fclose(x.out), 0);
 }
 

@@ -498,6 +498,7 @@ TEST(problems_health_routes_and_lines_of_other_stacks_are_left_out)
                                                 &logs->base };
 
     APPEND(health, nodes, NEW(node_health));
+    health->nodes[0]->unbounded_logs = 1;
     for (size_t i = 0; i < ARRAY_LEN(stacks); i++) {
         APPEND(problems, open, NEW(problem));
         APPEND(problems, recent, NEW(problem));
@@ -518,4 +519,9 @@ TEST(problems_health_routes_and_lines_of_other_stacks_are_left_out)
         call.who = env.who = &viewer;
         expect_stacks(access_answer_view(&call, answers[i]));
     }
+    struct access_call call = { .store = f.s, .arena = &f.arena, .who = &deployer };
+    const Skep__ClusterHealthResponse *seen =
+        (const void *)access_answer_view(&call, &health->base);
+
+    ck_assert_uint_eq(seen->nodes[0]->unbounded_logs, 0);
 }

@@ -610,7 +610,7 @@ TEST_LOOP(the_list_and_the_metrics_agree_with_the_verdict, 0, situation_count)
 
     store_situation(situation_build(&f.arena, s));
     check_at(SITUATION_NOW_NS);
-    object_metrics_write(&x, f.s, &limits, SITUATION_NOW_NS);
+    object_metrics_write(&x, f.s, NULL, &limits, SITUATION_NOW_NS);
     object_metrics_write_problems(&x, p.list);
     ck_assert_int_eq(fclose(x.out), 0);
     const char *sample =
@@ -676,7 +676,13 @@ TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))
     add(fixture_service(&f, "s4", "apart", 0), NULL);
     add(fixture_task(&f, "t2", "s2", 1), RUNS " node_id=n2");
     add(fixture_task(&f, "t3", "s3", 1), RUNS);
-    if (behind[_i].health != NULL)
+    static struct core_env env = { .heartbeat = whole_heartbeat };
+
+    if (behind[_i].health != NULL && strcmp(behind[_i].health, "MEMORY_KILL") == 0) {
+        env.store = f.s;
+        env.dispatcher_ctx = with(MESSAGE_NEW(&f.arena, node_health), "memory_kills[0].task_id=t3");
+        facts.env = &env;
+    } else if (behind[_i].health != NULL)
         with(&health, arena_printf(&f.arena, FAULT "%s nodes[0].task_faults[0].task_id=t3",
                                    behind[_i].health));
     check_at(NOW_NS);
