@@ -297,13 +297,17 @@ $pages{metrics} = <<"END";
 Metrics are in the Prometheus text format. agentd exports none. Names that end with `_total` are counters, and the others are gauges unless marked.
 
 ## managerd
-`ctl metrics` prints the metrics of one manager. After `systemctl enable --now skep-metrics.socket`, the manager also serves
-them at `http://HOST:4781/metrics`. Each manager answers for itself, even without a leader. The metrics of Raft, its log and
+`ctl metrics` prints the metrics of one manager, and [Prometheus can keep them](../how-to/keep-history.md).
+Each manager answers for itself, even without a leader. The metrics of Raft, its log and
 the stored objects are present only while the host is an active manager.
 
 Only the leader reports `skep_service_*` and `skep_node_*`, for at most 2000 services and 2000 nodes. Those with a problem come
 first. It counts the replicas of as many services as have 100 000 tasks together, and the tasks per node only in a cluster with no
 more tasks than that. [deploy/monitoring](../../deploy/monitoring/README.md) has alert rules and a dashboard.
+
+Agents read processor time and memory from each task's cgroup: every 2 seconds, plus 1 second per 100 tasks of the host. The time after a task's
+last reading is not counted, so a very short job may show none. Nor is the time during which its agent has no session. A new leader counts from 0.
+With over 1500 services and very long names, some lack these two metrics.
 
 Only the leader reports `skep_route_*` too, for about 1500 [routes](https.md#counts-and-latencies). A new leader counts from 0, so
 use `sum by (route) (rate(...))` over all managers.
