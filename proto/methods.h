@@ -146,6 +146,8 @@ enum {
 #define STREAMS_METHODS(X) \
     X(LOGS_OPEN, PB(logs_open_request), PB(logs_open_response), 0, \
       OPERATORS, FORWARD, ALL, SEES(logs), "service logs", CALL(logs_open_call)) \
+    X(LOGS_ERASE, PB(logs_open_request), PB(logs_open_response), CALL_IS_NEW | CALL_AUDITED, \
+      OPERATORS, FORWARD, DEPLOYER, SEES(logs), "service prune-logs", CALL(logs_open_call)) \
     X(LOGS_READ, PB(logs_read_request), PB(logs_read_response), 0, \
       OPERATORS, FORWARD, ALL, ROLE, "service logs", CALL(logs_read_call)) \
     X(EXCHANGE_OPEN, PB(exchange_open_request), PB(exchange_open_response), 0, \

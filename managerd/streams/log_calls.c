@@ -57,6 +57,20 @@ static int renew_scope(struct incoming *in, const char *id, struct err *e)
     return rc;
 }
 
+/* Only the method decides whether logs are erased, because the rights and the audit go by it. */
+static int limit_kept(struct incoming *in, const Skep__LogsOpenRequest *req, struct err *e)
+{
+    bool erase = in->method == SKEP__METHOD__METHOD_LOGS_ERASE;
+    struct access who;
+
+    if (req->kept == NULL)
+        return erase ? err_set(e, ERR_INVALID, "name the kept logs to delete") : 0;
+    req->kept->erase = erase;
+    int rc = calls_rights(calls_of(in), &in->caller, &who, e);
+
+    return rc < 0 ? rc : access_limit_kept(&who, &in->arena, req->kept, e);
+}
+
 void logs_open_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -73,6 +87,8 @@ void logs_open_call(struct incoming *in)
     if (rc == 0)
         rc = limit_requests(in, req->requests, &scope, &e);
     if (rc == 0)
+        rc = limit_kept(in, req, &e);
+    if (rc == 0)
         rc = log_broker_open(streams_of(calls)->logs, &env, req, &id, &e);
     if (rc < 0) {
         incoming_fail(in, rc, &e);
@@ -81,6 +97,7 @@ void logs_open_call(struct incoming *in)
     log_broker_set_reader(streams_of(calls)->logs, id.s, in->caller.user.name, has_share);
     log_broker_set_scope(streams_of(calls)->logs, id.s, scope);
     answer.subscription_id = id.s;
+    answer.knows_kept = true;
     streams_of(calls)->logs_due_ms = 0;
     incoming_reply(in, &answer.base);
 }

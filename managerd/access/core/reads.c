@@ -173,6 +173,20 @@ void access_limit_requests(const struct access_call *call, Skep__RequestSelector
     }
 }
 
+int access_limit_kept(const struct access *who, struct arena *a, Skep__KeptLogSelector *selector,
+                      struct err *e)
+{
+    if (!access_is_deployer(who))
+        return 0;
+    if (selector->n_stacks == 0) {
+        for (size_t i = 0; i < who->grants->n_stacks; i++)
+            LIST_ADD(a, selector->n_stacks, selector->stacks,
+                     arena_strdup(a, who->grants->stacks[i]));
+    }
+    KEEP(selector, stacks, access_has_stack(who, item));
+    return selector->n_stacks > 0 ? 0 : err_set(e, ERR_NOT_FOUND, "stack not found");
+}
+
 int access_check_placement(const struct access_call *call, struct err *e)
 {
     const Skep__PlacementExplainRequest *req = (const Skep__PlacementExplainRequest *)call->request;
@@ -347,8 +361,9 @@ static void limit_logs(const struct access_call *call, void *answer)
     size_t count = logs->n_messages;
 
     KEEP(logs, messages,
-         is_note(item) || shows_id(call, KIND(SERVICE), item->service_id) ||
-             shows_id(call, KIND(TASK), item->task_id));
+         item->origin != NULL ? access_has_stack(call->who, item->origin->stack)
+                              : is_note(item) || shows_id(call, KIND(SERVICE), item->service_id) ||
+                                    shows_id(call, KIND(TASK), item->task_id));
     if (logs->n_messages < count)
         logs->dropped += count - logs->n_messages;
 }

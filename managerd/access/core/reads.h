@@ -3,6 +3,7 @@
 #define SKEP_MANAGERD_ACCESS_CORE_READS_H
 
 #include "managerd/access/core/access.h"
+#include "proto/kept_logs.pb-c.h"
 #include "proto/requests.pb-c.h"
 
 /* Tells whether reads show an object. Besides what access_sees(), that is the ingress network,
@@ -24,6 +25,9 @@ const ProtobufCMessage *access_answer_view(const struct access_call *call,
                                            const ProtobufCMessage *answer);
 /* Narrows a deployer's selection of requests to the services that it has now. NULL is allowed. */
 void access_limit_requests(const struct access_call *call, Skep__RequestSelector *selector);
+/* Narrows a deployer's selection of kept logs to its stacks. -ERR_NOT_FOUND: none is left. */
+int access_limit_kept(const struct access *who, struct arena *a, Skep__KeptLogSelector *selector,
+                      struct err *e) MUST_CHECK;
 
 access_check_fn access_check_logs, access_check_placement, access_check_progress;
 access_check_fn access_check_traffic;

@@ -33,7 +33,7 @@ static void *field_value(const ProtobufCMessage *m, const char *name, ProtobufCT
 /* Returns the part of a request that describes a new object, or else the request. */
 static const ProtobufCMessage *new_object(const ProtobufCMessage *m)
 {
-    static const char *const parts[] = { "image", "receiver", "spec", "annotations" };
+    static const char *const parts[] = { "image", "receiver", "spec", "annotations", "kept" };
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         const ProtobufCMessage *part = field_value(m, parts[i], PROTOBUF_C_TYPE_MESSAGE);
@@ -46,8 +46,8 @@ static const ProtobufCMessage *new_object(const ProtobufCMessage *m)
 
 static char *name_in(const ProtobufCMessage *m)
 {
-    static const char *const fields[] = { "name",   "id",       "ref",  "names",
-                                          "volume", "registry", "stack" };
+    static const char *const fields[] = { "name",   "id",       "ref",   "names",
+                                          "volume", "registry", "stack", "service_names" };
     char *name = NULL;
 
     for (size_t i = 0; i < ARRAY_LEN(fields) && name == NULL; i++)

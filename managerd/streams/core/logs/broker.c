@@ -4,20 +4,15 @@
 #include <uthash.h>
 
 #include "common/assert.h"
+#include "common/hash.h"
+#include "common/map.h"
 #include "common/message.h"
 #include "common/model/node.h"
 #include "common/model/share.h"
 #include "common/text_list.h"
 #include "common/utf8.h"
 #include "managerd/streams/core/logs/line.h"
-
-enum { WARNINGS_MAX = 16 };
-
-/* A node that a finite subscription still waits for. */
-struct awaited {
-    char node_id[ID_CHARS + 1];
-    struct awaited *next;
-};
+#include "managerd/streams/core/logs/roll.h"
 
 struct subscription {
     struct id id;
@@ -26,15 +21,13 @@ struct subscription {
     bool has_share;
     uint64_t scope;
     size_t node_streams; /* that it keeps open on the node whose answer is being built */
-    struct awaited *awaited;
+    struct log_roll roll;
     struct waiting_line *first, **last;
     size_t bytes;
     uint64_t dropped, delivered;
-    bool slowed;                      /* agents had to wait for the reader */
-    char *warnings[WARNINGS_MAX + 1]; /* the last one stands for all further ones */
-    size_t warning_count, told;       /* the reader has the first ones */
-    uint64_t read_ms;                 /* last time somebody read or renewed */
-    uint64_t taken_ms;                /* last time somebody read */
+    bool slowed;       /* agents had to wait for the reader */
+    uint64_t read_ms;  /* last time somebody read or renewed */
+    uint64_t taken_ms; /* last time somebody read */
     void *parked;
     uint64_t parked_until_ms;
     UT_hash_handle hh;
@@ -88,14 +81,7 @@ static void subscription_free(struct log_broker *b, struct subscription *s)
         free(s->first);
         s->first = next;
     }
-    while (s->awaited != NULL) {
-        struct awaited *next = s->awaited->next;
-
-        free(s->awaited);
-        s->awaited = next;
-    }
-    for (size_t i = 0; i < s->warning_count; i++)
-        free(s->warnings[i]);
+    log_roll_deinit(&s->roll);
     free(s->reader);
     free(s->request);
     free(s);
@@ -148,131 +134,6 @@ static void give_back(struct log_broker *b, void *call)
     b->returned[b->returned_count++] = call;
 }
 
-/* ---- what is selected ---- */
-
-static void warn(struct subscription *s, const char *what, const char *id, const char *why)
-{
-    CLEANUP_FREE char *text = xasprintf("%s %s %s", what, id, why);
-
-    for (size_t i = 0; i < s->warning_count; i++) {
-        if (strcmp(s->warnings[i], text) == 0)
-            return; /* of another task there */
-    }
-    if (s->warning_count < WARNINGS_MAX)
-        s->warnings[s->warning_count++] = TAKE_PTR(text);
-    else if (s->warning_count == WARNINGS_MAX && s->request->requests != NULL)
-        s->warnings[s->warning_count++] = xstrdup("more nodes have faults; see `ctl node ls`");
-}
-
-/* Adds a node's warning to a subscription. Truncates the reason, which the node supplies, so that
- * it fits into the reader's next answer. */
-static void warn_of_node(struct log_broker *b, struct subscription *s, const char *node_id,
-                         const char *reason)
-{
-    size_t size = utf8_head(reason, LOGS_REASON_BYTES_MAX);
-
-    if (reason[size] == '\0') {
-        warn(s, "node", node_id, reason);
-        return;
-    }
-    CLEANUP_FREE char *cut = xasprintf("%.*s\xe2\x80\xa6", (int)size, reason);
-
-    b->limits.reasons++;
-    warn(s, "node", node_id, cut);
-}
-
-static bool is_awaited(const struct subscription *s, const char *node_id)
-{
-    for (const struct awaited *a = s->awaited; a != NULL; a = a->next) {
-        if (strcmp(a->node_id, node_id) == 0)
-            return true;
-    }
-    return false;
-}
-
-static void await(struct subscription *s, const char *node_id)
-{
-    if (is_awaited(s, node_id))
-        return;
-    struct awaited *a = xcalloc(1, sizeof(*a));
-
-    memcpy(a->node_id, node_id, strlen(node_id) + 1);
-    a->next = s->awaited;
-    s->awaited = a;
-}
-
-/* False: it was not waited for. */
-static bool node_is_done(struct subscription *s, const char *node_id)
-{
-    for (struct awaited **at = &s->awaited; *at != NULL; at = &(*at)->next) {
-        struct awaited *a = *at;
-
-        if (strcmp(a->node_id, node_id) == 0) {
-            *at = a->next;
-            free(a);
-            return true;
-        }
-    }
-    return false;
-}
-
-static void expect_task(struct subscription *s, const struct core_env *env, const Skep__Task *t)
-{
-    const Skep__Node *n = store_node(env->store, t->node_id);
-
-    if (t->node_id[0] == '\0') {
-        if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !s->request->follow &&
-            s->warning_count < WARNINGS_MAX / 2) /* leaves room for missing nodes */
-            warn(s, "task", t->id, "has not been scheduled");
-    } else if (node_is_ready(n)) {
-        await(s, t->node_id);
-    } else if (n != NULL || (s->request->n_task_ids == 1 && s->request->n_service_ids == 0)) {
-        /* No retry brings back the logs of a removed node, so they are missed only by a reader who
-         * names that one task. */
-        warn(s, "node", t->node_id, "is not available");
-    }
-}
-
-/* Every host with an agent has a proxy. */
-static void expect_proxies(struct subscription *s, const struct core_env *env)
-{
-    for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(env->store, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
-        const char *obstacle = node_is_ready(n) ? log_requests_blocker(n) : "is not available";
-
-        if (obstacle == NULL)
-            await(s, n->id);
-        else if (n->description != NULL)
-            warn(s, "node", n->id, obstacle);
-    }
-}
-
-static void expect_all(struct subscription *s, const struct core_env *env)
-{
-    const Skep__LogsOpenRequest *r = s->request;
-    struct store_iter it;
-    const Skep__Task *t;
-
-    if (r->requests != NULL)
-        expect_proxies(s, env);
-    for (size_t i = 0; i < r->n_service_ids; i++) {
-        for (t = store_service_tasks(env->store, r->service_ids[i], &it); t != NULL;
-             t = store_iter_next(&it))
-            expect_task(s, env, t);
-    }
-    for (size_t i = 0; i < r->n_node_ids; i++) {
-        for (t = store_node_tasks(env->store, r->node_ids[i], &it); t != NULL;
-             t = store_iter_next(&it))
-            expect_task(s, env, t);
-    }
-    for (size_t i = 0; i < r->n_task_ids; i++) {
-        t = store_task(env->store, r->task_ids[i]);
-        if (t != NULL)
-            expect_task(s, env, t);
-    }
-}
-
 /* ---- readers ---- */
 
 int log_broker_open(struct log_broker *b, const struct core_env *env,
@@ -293,7 +154,7 @@ int log_broker_open(struct log_broker *b, const struct core_env *env,
     s->id = id_from_prng(env->prng);
     s->last = &s->first;
     s->read_ms = s->taken_ms = env->now_ms;
-    expect_all(s, env);
+    log_roll_init(&s->roll, s->request, env);
     HASH_ADD_KEYPTR(hh, b->subscriptions, s->id.s, ID_CHARS, s);
     b->token++;
     *ret_id = s->id;
@@ -359,12 +220,12 @@ bool log_broker_has_scope(const struct log_broker *b, const char *id)
 
 static bool finished(const struct subscription *s)
 {
-    return !s->request->follow && s->awaited == NULL;
+    return !s->request->follow && s->roll.awaited == NULL;
 }
 
 static bool has_answer(const struct subscription *s)
 {
-    return s->first != NULL || s->told < s->warning_count || finished(s);
+    return s->first != NULL || s->roll.told < s->roll.said.n_warnings || finished(s);
 }
 
 static void read_answer(struct log_broker *b, struct subscription *s, const struct core_env *env,
@@ -395,10 +256,8 @@ static void read_answer(struct log_broker *b, struct subscription *s, const stru
     ret->delivered = s->delivered;
     ret->dropped = s->dropped;
     s->dropped = 0;
-    ret->warnings = arena_array(a, s->warning_count, sizeof(char *));
-    while (s->told < s->warning_count)
-        ret->warnings[ret->n_warnings++] = arena_strdup(a, s->warnings[s->told++]);
     ret->done = finished(s) && s->first == NULL;
+    log_roll_tell(&s->roll, a, ret);
     if (ret->done)
         subscription_free(b, s);
 }
@@ -482,6 +341,7 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
                           struct arena *a, Skep__LogSubscriptionsResponse *ret)
 {
     const char *node_id = l->node_id;
+    const Skep__Node *node = store_node(env->store, node_id);
     struct subscription *s, *next;
 
     skep__log_subscriptions_response__init(ret);
@@ -505,20 +365,30 @@ static void listen_answer(struct log_broker *b, const struct core_env *env, stru
         Skep__LogSubscription *out = MESSAGE_NEW(a, log_subscription);
 
         out->n_task_ids = tasks_on_node(s, env, node_id, a, &out->task_ids);
-        if (log_requests_blocker(store_node(env->store, node_id)) == NULL)
+        if (log_requests_blocker(node) == NULL)
             out->requests = s->request->requests;
-        if (out->n_task_ids == 0 && out->requests == NULL) {
-            (void)node_is_done(s, node_id); /* its tasks were removed: it will say nothing */
+        if (s->request->kept != NULL && !log_roll_awaits(&s->roll, node_id))
+            continue; /* after a new session it would send or erase its logs again */
+        if (log_node_keeps(node))
+            out->kept = s->request->kept;
+        if (out->n_task_ids == 0 && out->requests == NULL && out->kept == NULL) {
+            log_roll_end(&s->roll, node_id); /* its tasks were removed: it will say nothing */
             continue;
         }
         if (exceeds_node_share(b, s)) {
-            warn(s, "node", node_id, "sends this user too many logs already; end some");
-            (void)node_is_done(s, node_id);
+            log_roll_warn(&s->roll, node_id, node,
+                          "sends this user too many logs already; end some");
+            log_roll_end(&s->roll, node_id);
             continue;
         }
         out->id = s->id.s;
         out->follow = s->request->follow;
-        out->tail = s->request->tail;
+        out->until = s->request->until;
+        out->contains = s->request->contains;
+        /* An older agent ignores these two, so its tail would have the wrong lines. */
+        bool filters = !out->follow && (out->until != 0 || out->contains[0] != '\0');
+
+        out->tail = filters && !log_node_keeps(node) ? -1 : s->request->tail;
         out->since = s->request->since;
         out->no_stdout = s->request->no_stdout;
         out->no_stderr = s->request->no_stderr;
@@ -541,15 +411,20 @@ int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t s
         HASH_ADD_STR(b->listeners, node_id, l);
     }
     give_back(b, TAKE_PTR(l->parked));
+    l->parked_until_ms = c->until_ms;
+    /* An agent that searches a long log sends nothing. Its next call shows that it lives. */
+    for (struct subscription *s = b->subscriptions; s != NULL; s = s->hh.next) {
+        if (!s->request->follow && log_roll_hear(&s->roll, c->node_id, c->env->now_ms, false))
+            l->parked_until_ms = MIN(c->until_ms, c->env->now_ms + LOGS_ROLL_CALL_MS);
+    }
     if (since != b->token || l->invite_count > 0 || l->grant_count > 0 ||
         c->until_ms <= c->env->now_ms) {
         listen_answer(b, c->env, l, c->arena, ret);
         return 0;
     }
     l->parked = c->call;
-    l->parked_until_ms = c->until_ms;
     l->seen = since;
-    b->look_ms = MIN(b->look_ms, c->until_ms);
+    b->look_ms = MIN(b->look_ms, l->parked_until_ms);
     return LOGS_PARKED;
 }
 
@@ -582,21 +457,15 @@ bool log_broker_grant(struct log_broker *b, const Skep__ImageGrant *grant)
     return true;
 }
 
-/* A request has no task. */
-static void take_entry(struct log_broker *b, struct subscription *s, const char *node_id,
-                       const Skep__Task *t, const Skep__LogPublishEntry *entry)
+static void take_line(struct log_broker *b, struct subscription *s, struct waiting_line *m)
 {
-    size_t size = entry->data.len, details_size = strlen(entry->details);
-
-    if (size + details_size > LOGS_ENTRY_BYTES_MAX ||
-        s->bytes + sizeof(struct waiting_line) + size + details_size > LOGS_QUEUE_BYTES_HARD_MAX) {
+    if (m->size + m->details_size > LOGS_ENTRY_BYTES_MAX ||
+        s->bytes + waiting_line_bytes(m) > LOGS_QUEUE_BYTES_HARD_MAX) {
         s->dropped++;
         b->limits.lines++;
+        free(m);
         return;
     }
-    struct waiting_line *m = t != NULL ? waiting_line_new(entry, t->service_id, t->id, node_id)
-                                       : waiting_line_new(entry, entry->service_id, "", node_id);
-
     *s->last = m;
     s->last = &m->next;
     s->bytes += waiting_line_bytes(m);
@@ -605,7 +474,8 @@ static void take_entry(struct log_broker *b, struct subscription *s, const char 
 /* An empty queue takes any batch: one that is too big even then would be sent for ever. */
 static bool has_room(const struct subscription *s, const Skep__LogPublishRequest *req)
 {
-    size_t bytes = s->bytes;
+    size_t bytes =
+        s->bytes + (s->request->kept != NULL ? req->n_entries * LOGS_ORIGIN_BYTES_MAX : 0);
 
     for (size_t i = 0; i < req->n_entries; i++)
         bytes += sizeof(struct waiting_line) + req->entries[i]->data.len +
@@ -615,7 +485,49 @@ static bool has_room(const struct subscription *s, const Skep__LogPublishRequest
 
 static void warn_of_removal(struct subscription *s, const char *node_id)
 {
-    warn(s, "node", node_id, "had a task that was removed while its log was read");
+    log_roll_warn(&s->roll, node_id, NULL, "had a task that was removed while its log was read");
+}
+
+static bool is_origin_of(const void *origin, const void *task_id)
+{
+    return strcmp(((const Skep__LogOrigin *)origin)->task_id, task_id) == 0;
+}
+
+/* A node speaks for its own tasks only, and only for those that were asked for. `origins` has those
+ * of the call's earlier entries. */
+static void take_entry(struct log_broker *b, struct subscription *s, const struct log_call *c,
+                       struct map *origins, const Skep__LogPublishEntry *entry)
+{
+    const Skep__Task *t = store_task(c->env->store, entry->task_id);
+    uint64_t hash = hash_str(entry->task_id, 0);
+    const Skep__LogOrigin *origin = map_find(origins, hash, is_origin_of, entry->task_id);
+
+    if (t != NULL && strcmp(t->node_id, c->node_id) != 0)
+        return;
+    if (origin == NULL && log_selects_kept(s->request->kept, entry)) {
+        origin = entry->origin;
+        map_add(origins, hash, entry->origin);
+    }
+    if (origin != NULL)
+        take_line(b, s,
+                  waiting_line_new(entry, origin->service_id, origin->task_id, c->node_id, origin));
+    else if (t != NULL && log_selects_task(s->request, t))
+        take_line(b, s, waiting_line_new(entry, t->service_id, t->id, c->node_id, NULL));
+    else if (t == NULL && !s->request->follow && log_roll_awaits(&s->roll, c->node_id))
+        warn_of_removal(s, c->node_id);
+}
+
+/* Truncates the reason, which the node supplies, so that it fits into the reader's next answer. */
+static void take_error(struct log_broker *b, struct subscription *s, const struct log_call *c,
+                       const char *reason)
+{
+    size_t size = utf8_head(reason, LOGS_REASON_BYTES_MAX);
+
+    if (reason[size] != '\0') {
+        reason = arena_printf(c->arena, "%.*s\xe2\x80\xa6", (int)size, reason);
+        b->limits.reasons++;
+    }
+    log_roll_warn(&s->roll, c->node_id, store_node(c->env->store, c->node_id), reason);
 }
 
 int log_broker_publish(struct log_broker *b, const struct log_call *c,
@@ -623,38 +535,36 @@ int log_broker_publish(struct log_broker *b, const struct log_call *c,
                        struct err *e)
 {
     struct subscription *s = find(b, req->subscription_id);
+    struct map origins = { 0 };
 
     skep__log_publish_response__init(ret);
-    if (s == NULL) {
+    if (s == NULL || (s->request->kept != NULL && !log_roll_awaits(&s->roll, c->node_id))) {
         ret->stop = true;
         return 0;
     }
+    (void)log_roll_hear(&s->roll, c->node_id, c->env->now_ms, true);
     if (!has_room(s, req))
         return err_set(e, ERR_BUSY, "the reader of these logs is slow; send them again");
     for (size_t i = 0; i < req->n_entries; i++) {
-        const Skep__Task *t = store_task(c->env->store, req->entries[i]->task_id);
+        const Skep__LogPublishEntry *entry = req->entries[i];
 
-        if (s->request->requests != NULL) {
-            if (log_selects_request(s->request->requests, req->entries[i]))
-                take_entry(b, s, c->node_id, NULL, req->entries[i]);
-            continue;
-        }
-        if (t == NULL && !s->request->follow && is_awaited(s, c->node_id))
-            warn_of_removal(s, c->node_id);
-        /* A node speaks for its own tasks only, and only for those that were asked for. */
-        if (t == NULL || strcmp(t->node_id, c->node_id) != 0 || !log_selects_task(s->request, t))
-            continue;
-        take_entry(b, s, c->node_id, t, req->entries[i]);
+        if (s->request->requests == NULL)
+            take_entry(b, s, c, &origins, entry);
+        else if (log_selects_request(s->request->requests, entry))
+            take_line(b, s, waiting_line_new(entry, entry->service_id, "", c->node_id, NULL));
     }
+    map_deinit(&origins);
+    for (size_t i = 0; i < req->n_kept; i++)
+        log_roll_take_note(&s->roll, c->node_id, req->kept[i]);
     if (req->error[0] != '\0')
-        warn_of_node(b, s, c->node_id, req->error);
+        take_error(b, s, c, req->error);
     if (req->done)
-        (void)node_is_done(s, c->node_id);
+        log_roll_end(&s->roll, c->node_id);
     if (s->bytes > LOGS_QUEUE_BYTES_MAX) {
         uint64_t pause_ms = (c->env->now_ms - s->taken_ms) / 8;
+        uint64_t least_ms = s->request->follow ? LOGS_PAUSE_MS : LOGS_PAST_PAUSE_MS;
 
-        ret->pause_ms =
-            (uint32_t)MIN(MAX(pause_ms, (uint64_t)LOGS_PAUSE_MS), (uint64_t)LOGS_PAUSE_MS_MAX);
+        ret->pause_ms = (uint32_t)MIN(MAX(pause_ms, least_ms), (uint64_t)LOGS_PAUSE_MS_MAX);
         s->slowed = true;
     }
     return 0;
@@ -675,7 +585,7 @@ static void on_task(struct log_broker *b, const Skep__Task *before, const Skep__
             !log_selects_task(s->request, after != NULL ? after : before))
             continue;
         b->token++;
-        if (after == NULL && s->slowed && is_awaited(s, before->node_id))
+        if (after == NULL && s->slowed && log_roll_awaits(&s->roll, before->node_id))
             warn_of_removal(s, before->node_id);
     }
 }
@@ -691,8 +601,9 @@ static void on_node(struct log_broker *b, const Skep__Node *before, const Skep__
     {
         bool followed = s->request->requests != NULL && s->request->follow && node_is_ready(before);
 
-        if (node_is_done(s, before->id) || followed)
-            warn(s, "node", before->id, "is not available");
+        if (log_roll_awaits(&s->roll, before->id) || followed)
+            log_roll_warn(&s->roll, before->id, before, "is not available");
+        log_roll_end(&s->roll, before->id);
     }
 }
 
@@ -711,6 +622,7 @@ static bool next_read(struct log_broker *b, const struct core_env *env, struct a
 
     HASH_ITER(hh, b->subscriptions, s, next)
     {
+        log_roll_expire(&s->roll, env);
         if (s->parked != NULL && (has_answer(s) || env->now_ms >= s->parked_until_ms)) {
             ret->call = TAKE_PTR(s->parked);
             ret->is_read = true;

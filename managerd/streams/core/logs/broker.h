@@ -24,6 +24,7 @@ enum {
         1 << 20, /* per line; a longer one would not fit into an answer and is dropped */
     LOGS_IDLE_MS_MAX = 30000, /* without a read: closed */
     LOGS_PAUSE_MS = 100,
+    LOGS_PAST_PAUSE_MS = 5,   /* a reader of past lines empties the queue about so fast */
     LOGS_PAUSE_MS_MAX = 1000, /* after the reader has been away for some seconds */
     LOGS_LISTENERS_MAX = 20000,
     LOGS_TIMEOUTS_MS = 2000,     /* how late a call without news may be answered */

@@ -2,13 +2,15 @@
 
 #include <string.h>
 
-#include "common/mem.h"
+#include "common/message.h"
 
 struct waiting_line *waiting_line_new(const Skep__LogPublishEntry *entry, const char *service_id,
-                                      const char *task_id, const char *node_id)
+                                      const char *task_id, const char *node_id,
+                                      const Skep__LogOrigin *origin)
 {
     size_t size = entry->data.len, details_size = strlen(entry->details);
-    struct waiting_line *l = xcalloc(1, sizeof(*l) + size + details_size);
+    size_t origin_size = origin != NULL ? skep__log_origin__get_packed_size(origin) : 0;
+    struct waiting_line *l = xcalloc(1, sizeof(*l) + size + details_size + origin_size);
 
     l->timestamp = entry->timestamp;
     l->is_stderr = entry->is_stderr;
@@ -20,17 +22,20 @@ struct waiting_line *waiting_line_new(const Skep__LogPublishEntry *entry, const 
         memcpy(l->data, entry->data.data, size);
     l->details_size = details_size;
     memcpy(l->data + size, entry->details, details_size);
+    if (origin != NULL)
+        l->origin_size = skep__log_origin__pack(origin, l->data + size + details_size);
     return l;
 }
 
 size_t waiting_line_bytes(const struct waiting_line *l)
 {
-    return sizeof(*l) + l->size + l->details_size;
+    return sizeof(*l) + l->size + l->details_size + l->origin_size;
 }
 
 Skep__LogMessage *waiting_line_message(const struct waiting_line *l, struct arena *a)
 {
     Skep__LogMessage *m = MESSAGE_NEW(a, log_message);
+    ProtobufCAllocator in_arena = message_arena_allocator(a);
 
     m->timestamp = l->timestamp;
     m->is_stderr = l->is_stderr;
@@ -40,5 +45,8 @@ Skep__LogMessage *waiting_line_message(const struct waiting_line *l, struct aren
     m->data = (ProtobufCBinaryData){ .len = l->size, .data = arena_dup(a, l->data, l->size) };
     if (l->details_size > 0)
         m->details = arena_printf(a, "%.*s", (int)l->details_size, (const char *)l->data + l->size);
+    if (l->origin_size > 0)
+        m->origin = skep__log_origin__unpack(&in_arena, l->origin_size,
+                                             l->data + l->size + l->details_size);
     return m;
 }

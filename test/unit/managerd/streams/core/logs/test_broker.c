@@ -2,7 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/level.h"
 #include "managerd/streams/core/logs/broker.h"
+#include "managerd/streams/core/logs/roll.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
 
@@ -139,7 +141,7 @@ TEST(reasons_are_cut)
     ck_assert(read_logs(w, id, &call, &out));
     ck_assert_uint_eq(out.n_messages, 1);
     ck_assert_uint_eq(out.n_warnings, 2);
-    ck_assert_uint_eq(strlen(out.warnings[0]), strlen("node  ") + ID_CHARS + LOGS_REASON_BYTES_MAX);
+    ck_assert_uint_eq(strlen(out.warnings[0]), strlen("node a ") + LOGS_REASON_BYTES_MAX);
     ck_assert_uint_eq(strlen(out.warnings[1]), strlen(out.warnings[0]) + strlen("\xe2\x80\xa6"));
     log_broker_limits(w->b, &limits);
     ck_assert_uint_eq(limits.reasons, 1);
@@ -545,5 +547,77 @@ TEST(requests_come_from_every_new_node_and_only_for_the_selected_services)
 
     ck_assert_ptr_nonnull(strstr(warnings, "aaa runs an agentd before 0.5.0"));
     ck_assert_ptr_nonnull(strstr(warnings, "ddd is not available"));
+    world_free(w);
+}
+
+static const char keeper[] = "kkkkkkkkkkkkkkkkkkkkkkkkk";
+
+/* Only `keeper` is new enough for kept logs. */
+static struct id open_kept(struct world *w, const char *degraded)
+{
+    Skep__LogsOpenRequest req = SKEP__LOGS_OPEN_REQUEST__INIT;
+    Skep__Node *n = fixture_node(&w->f, keeper, "k");
+    struct id id;
+
+    n->status->state = SKEP__NODE_STATE__NODE_READY;
+    n->description->feature_level = LEVEL_7;
+    n->description->degraded = (char *)degraded;
+    ck_assert_int_eq(fixture_add(&w->f, n), 0);
+    req.kept = MESSAGE_NEW(&w->f.arena, kept_log_selector);
+    ck_assert_int_eq(log_broker_open(w->b, &w->env, &req, &id, &w->e), -ERR_INVALID);
+    LIST_ADD(&w->f.arena, req.kept->n_stacks, req.kept->stacks, (char *)"shop");
+    ck_assert_int_eq(log_broker_open(w->b, &w->env, &req, &id, &w->e), 0);
+    return id;
+}
+
+TEST_LOOP(kept_lines_need_a_valid_origin_that_was_asked_for, 0, 4)
+{
+    struct world *w = world_new();
+    struct id id = open_kept(w, "");
+    struct log_call c = { .env = &w->env, .node_id = keeper, .arena = &w->f.arena };
+    Skep__LogPublishRequest req = SKEP__LOG_PUBLISH_REQUEST__INIT;
+    Skep__LogPublishEntry one = SKEP__LOG_PUBLISH_ENTRY__INIT, two = one, *both[] = { &one, &two };
+    Skep__LogPublishResponse answer;
+    Skep__LogsReadResponse out;
+
+    one.origin = MESSAGE_NEW(c.arena, log_origin);
+    one.task_id = two.task_id = one.origin->task_id = (char *)"ttttttttttttttttttttttttt";
+    one.origin->stack = (char *)(_i == 1 ? "wiki" : "shop");
+    one.origin->service_id = arena_printf(c.arena, "%s%s", service, _i == 2 ? service : "");
+    one.origin->short_name = (char *)(_i == 3 ? "web\nforged" : "web");
+    req.subscription_id = id.s;
+    req.entries = both;
+    req.n_entries = 2;
+    req.done = true;
+    for (int again = 0; again < 2; again++)
+        ck_assert_int_eq(log_broker_publish(w->b, &c, &req, &answer, &w->e), 0);
+    ck_assert(read_logs(w, id, w, &out) && out.done);
+    ck_assert_uint_eq(out.n_messages, _i == 0 ? 2 : 0);
+    ck_assert(_i != 0 || strcmp(out.messages[1]->origin->short_name, "web") == 0);
+    ck_assert_ptr_nonnull(strstr(out.notes[0], "runs an agentd before 0.6.0"));
+    world_free(w);
+}
+
+TEST_LOOP(a_host_that_hangs_is_given_up_but_not_one_that_searches, 0, 3)
+{
+    static const char *const notes[] = { NULL, "node k is not available: its agent does not answer",
+                                         "node k is not available: engine unresponsive" };
+    struct world *w = world_new();
+    struct id id = open_kept(w, _i == 2 ? "engine unresponsive" : "");
+    Skep__LogSubscriptionsResponse list;
+    struct log_due due;
+
+    w->env.now_ms += LOGS_SILENCE_MS_MAX;
+    ck_assert(_i == 1 || listen_for(w, keeper, 0, &list, &list));
+    ck_assert(!read_logs(w, id, w, &due.read));
+    ck_assert_int_eq(log_broker_next_call(w->b, &w->env, &w->f.arena, &due), _i != 0);
+    ck_assert_pstr_eq(due.read.done ? due.read.notes[due.read.n_notes - 1] : NULL, notes[_i]);
+    ck_assert_uint_eq(due.read.n_warnings, 0);
+    if (_i == 0) { /* it must soon call again */
+        ck_assert(!listen_for(w, keeper, list.token, &list, &list));
+        w->env.now_ms += LOGS_ROLL_CALL_MS;
+        ck_assert(log_broker_next_call(w->b, &w->env, &w->f.arena, &due) && due.is_read);
+        ck_assert(log_broker_next_call(w->b, &w->env, &w->f.arena, &due) && due.call == &list);
+    }
     world_free(w);
 }
