@@ -24,7 +24,7 @@
         X(node_what_if) \
     X(service_create) X(service_ls) X(service_ps) X(service_inspect) X(service_update) X(service_rollback) \
         X(service_promote) X(service_rebalance) X(service_history) X(service_diff) X(service_run) \
-        X(service_scale) X(service_stop) X(service_start) X(service_rm) X(service_logs) \
+        X(service_scale) X(service_stop) X(service_start) X(service_rm) X(service_logs) X(service_prune_logs) \
     X(stack_deploy) X(stack_ls) X(stack_ps) X(stack_services) X(stack_history) X(stack_diff) X(stack_rollback) \
         X(stack_rm) X(stack_remove) X(stack_config) \
     X(compose_up) X(compose_down) X(compose_ps) X(compose_logs) X(compose_exec) X(compose_run) X(compose_build) \

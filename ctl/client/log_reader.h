@@ -5,6 +5,8 @@
 
 #include "ctl/client/client.h"
 
+#define LOG_KEPT_MISSING "Logs of removed containers may be missing: %s."
+
 struct log_reader;
 
 struct log_reader_options {

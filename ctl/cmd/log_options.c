@@ -3,17 +3,7 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "ctl/ops/when.h"
-#include "ctl/parse/parse.h"
-
-static int parse_since(struct ctl *c, int64_t *ret, struct err *e)
-{
-    const char *since = flags_string(c->flags, "since");
-
-    if (since[0] == '\0')
-        return 0;
-    return parse_when(since, c->now_ns, ret, e) < 0 ? err_wrap(e, -ERR_INVALID, "--since") : 0;
-}
+#include "ctl/compose/deployed.h"
 
 static int parse_tail(struct ctl *c, int64_t *ret, struct err *e)
 {
@@ -31,7 +21,17 @@ static int parse_tail(struct ctl *c, int64_t *ret, struct err *e)
 
 int log_options_read(struct ctl *c, Skep__LogsOpenRequest *request, struct err *e)
 {
-    int rc = parse_since(c, &request->since, e);
+    int rc = compose_read_time(c, "since", &request->since, e);
 
     return rc < 0 ? rc : parse_tail(c, &request->tail, e);
+}
+
+int log_options_read_range(struct ctl *c, Skep__KeptLogSelector *kept,
+                           Skep__LogsOpenRequest *request, struct err *e)
+{
+    int rc = log_options_read(c, request, e);
+
+    if (flags_string(c->flags, "since")[0] != '\0' || flags_string(c->flags, "until")[0] != '\0')
+        request->kept = kept;
+    return rc < 0 ? rc : compose_read_time(c, "until", &request->until, e);
 }

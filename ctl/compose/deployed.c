@@ -68,17 +68,21 @@ int compose_error(struct ctl *c, int rc, const struct err *e)
 
 /* ---- services ---- */
 
-const char *compose_name(const Skep__ServiceSpec *spec)
+const char *compose_name_in(const char *stack, const char *name)
 {
-    const char *name = compose_label(spec, PROJECT_LABEL_SERVICE);
-    const char *stack = compose_label(spec, STACK_LABEL);
     size_t size = stack != NULL ? strlen(stack) : 0;
 
-    if (name != NULL)
-        return name;
-    name = spec->annotations->name; /* `stack deploy` sets no such label */
     return size > 0 && strncmp(name, stack, size) == 0 && name[size] == '_' ? name + size + 1
                                                                             : name;
+}
+
+const char *compose_name(const Skep__ServiceSpec *spec)
+{
+    const char *name = compose_label(spec, PROJECT_LABEL_SERVICE); /* `stack deploy` sets none */
+
+    return name != NULL
+               ? name
+               : compose_name_in(compose_label(spec, STACK_LABEL), spec->annotations->name);
 }
 
 Skep__ServiceSpec *compose_planned(const struct stack_plan *plan, const char *name)
@@ -124,19 +128,13 @@ static bool is_selected(const struct deployed *d, const Skep__Service *s)
     return d->project == NULL || project_find(d->project, name) != NULL;
 }
 
-/* Without a file, only the cluster can tell that a name is wrong. */
-static int check_names(const struct deployed *d, struct err *e)
+bool deployed_knows(const struct deployed *d, const char *name)
 {
-    for (size_t i = 0; d->project == NULL && i < d->named.count; i++) {
-        size_t k = 0;
-
-        while (k < d->all.count &&
-               strcmp(compose_name(d->all.items[k]->service->spec), d->named.items[i]) != 0)
-            k++;
-        if (k == d->all.count)
-            return err_set(e, ERR_NOT_FOUND, "no such service: %.80s", d->named.items[i]);
+    for (size_t i = 0; i < d->all.count; i++) {
+        if (strcmp(compose_name(d->all.items[i]->service->spec), name) == 0)
+            return true;
     }
-    return 0;
+    return d->project != NULL;
 }
 
 int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e)
@@ -145,6 +143,18 @@ int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e)
 }
 
 int deployed_open_with(struct ctl *c, struct project_options o, struct deployed *ret, struct err *e)
+{
+    int rc = deployed_open_unchecked(c, o, ret, e);
+
+    for (size_t i = 0; rc == 0 && i < o.services.count; i++) {
+        if (!deployed_knows(ret, o.services.items[i]))
+            rc = err_set(e, ERR_NOT_FOUND, "no such service: %.80s", o.services.items[i]);
+    }
+    return rc;
+}
+
+int deployed_open_unchecked(struct ctl *c, struct project_options o, struct deployed *ret,
+                            struct err *e)
 {
     struct project *p = ARENA_NEW(&c->arena, struct project);
     struct deployed d = { .named = o.services, .name = project_name(&o) };
@@ -164,8 +174,6 @@ int deployed_open_with(struct ctl *c, struct project_options o, struct deployed 
         rc = compose_connect(c, e);
     if (rc == 0)
         rc = stack_list(c, SKEP__KIND__KIND_SERVICE, d.name, &d.all, e);
-    if (rc == 0)
-        rc = check_names(&d, e);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < d.all.count; i++) {

@@ -21,6 +21,11 @@ struct project_options compose_options(struct ctl *c, int count);
 int deployed_open(struct ctl *c, int count, struct deployed *ret, struct err *e) MUST_CHECK;
 int deployed_open_with(struct ctl *c, struct project_options o, struct deployed *ret,
                        struct err *e) MUST_CHECK;
+/* Without a file, only the cluster can tell that a name is wrong. This leaves that to the caller,
+ * who asks deployed_knows() about each of `named`. */
+int deployed_open_unchecked(struct ctl *c, struct project_options o, struct deployed *ret,
+                            struct err *e) MUST_CHECK;
+bool deployed_knows(const struct deployed *d, const char *name);
 /* Adds the services that the files no longer define to d->selected. */
 void deployed_select_orphans(struct ctl *c, struct deployed *d);
 /* Reads --timeout of `up` and `restart`; UINT64_MAX if it is not given in seconds. */
@@ -34,6 +39,8 @@ int compose_connect(struct ctl *c, struct err *e) MUST_CHECK;
 
 /* Returns the name that the Compose file has for a service. */
 const char *compose_name(const Skep__ServiceSpec *spec);
+/* Returns a service's name without its stack's. */
+const char *compose_name_in(const char *stack, const char *name);
 /* Returns the plan's spec of the service that the file calls `name`, or NULL. */
 Skep__ServiceSpec *compose_planned(const struct stack_plan *plan, const char *name);
 bool compose_is_one_off(const Skep__Service *s);

@@ -14,7 +14,8 @@ struct project_logs_options {
     uint64_t slot;                  /* only this replica, or 0 */
     int64_t tail;                   /* lines of each task; -1: all */
     int64_t since_ns, until_ns;     /* 0: no limit */
-    bool follow, timestamps, no_prefix;
+    Skep__KeptLogSelector *kept;    /* may be NULL */
+    bool sorted, follow, timestamps, no_prefix;
     bool to_stderr;
     uint32_t wait_ms; /* the longest wait in project_logs_print() */
 };

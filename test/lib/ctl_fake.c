@@ -274,6 +274,47 @@ static bool fake_cluster_update(struct fake *k, const struct client_wire *w,
     return false;
 }
 
+static void fake_logs_open(struct fake *k, const Skep__LogsOpenRequest *q, struct client_flight *f)
+{
+    Skep__LogsOpenResponse opened = SKEP__LOGS_OPEN_RESPONSE__INIT;
+
+    if (k->first_logs == NULL && k->logs_down > 0) {
+        k->logs_down--;
+        refuse(f, ERR_UNAVAILABLE, "electing");
+    } else if (q->kept != NULL && q->n_service_ids + q->n_task_ids == 0) {
+        refuse(f, ERR_INVALID, "name a service, a task or a node"); /* as 0.5.0 does */
+    } else {
+        k->logs_since = q->since;
+        k->logs_followed = q->follow;
+        opened.subscription_id = (char *)"logs";
+        answer(f, &opened.base);
+    }
+}
+
+static void fake_logs_read(struct fake *k, const Skep__LogsReadRequest *q, struct client_flight *f)
+{
+    Skep__LogsReadResponse empty = SKEP__LOGS_READ_RESPONSE__INIT;
+
+    if (q->renew_id[0] != '\0') {
+        k->logs_renewals++;
+        answer(f, &empty.base);
+    } else if (k->has_no_past && !k->logs_followed) {
+        empty.done = true;
+        answer(f, &empty.base);
+    } else if (k->logs_lost) {
+        k->logs_lost = false;
+        refuse(f, ERR_STALE, "log subscription is over");
+    } else if (k->first_logs != NULL) {
+        answer(f, &k->first_logs->base);
+        k->first_logs = NULL;
+        k->logs_lost = true;
+    } else if (k->logs != NULL) {
+        answer(f, &k->logs->base);
+    } else {
+        refuse(f, ERR_UNSUPPORTED, "not faked");
+    }
+}
+
 static void fake_rest(struct fake *k, const struct client_wire *w, struct client_flight *f)
 {
     if (fake_cluster_update(k, w, f))
@@ -297,29 +338,10 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         fake_watch(k, (const Skep__WatchRequest *)w->body, f);
     } else if (w->method == SKEP__METHOD__METHOD_EVENTS && k->events != NULL) {
         fake_events(k, (const Skep__EventsRequest *)w->body, f);
-    } else if (w->method == SKEP__METHOD__METHOD_LOGS_OPEN && k->first_logs == NULL &&
-               k->logs_down > 0) {
-        k->logs_down--;
-        refuse(f, ERR_UNAVAILABLE, "electing");
     } else if (w->method == SKEP__METHOD__METHOD_LOGS_OPEN) {
-        k->logs_since = ((const Skep__LogsOpenRequest *)w->body)->since;
-        Skep__LogsOpenResponse opened = SKEP__LOGS_OPEN_RESPONSE__INIT;
-
-        opened.subscription_id = (char *)"logs";
-        answer(f, &opened.base);
-    } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ &&
-               ((const Skep__LogsReadRequest *)w->body)->renew_id[0] != '\0') {
-        k->logs_renewals++;
-        answer(f, &((Skep__LogsReadResponse)SKEP__LOGS_READ_RESPONSE__INIT).base);
-    } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ && k->logs_lost) {
-        k->logs_lost = false;
-        refuse(f, ERR_STALE, "log subscription is over");
-    } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ && k->first_logs != NULL) {
-        answer(f, &k->first_logs->base);
-        k->first_logs = NULL;
-        k->logs_lost = true;
-    } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ && k->logs != NULL) {
-        answer(f, &k->logs->base);
+        fake_logs_open(k, (const Skep__LogsOpenRequest *)w->body, f);
+    } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ) {
+        fake_logs_read(k, (const Skep__LogsReadRequest *)w->body, f);
     } else if (!fake_file(k, w, f) && !fake_backup(k, w, f)) {
         refuse(f, ERR_UNSUPPORTED, "not faked");
     }

@@ -55,7 +55,8 @@ struct fake {
     const void *sent_backup;
     const Skep__LogsReadResponse *logs;
     const Skep__LogsReadResponse *first_logs; /* before those; then the subscription is lost once */
-    bool logs_lost;
+    bool logs_lost, logs_followed;
+    bool has_no_past; /* only followers get lines */
     _Atomic int logs_renewals;
     int logs_down;                      /* so often no leader opens them again */
     int64_t logs_since;                 /* as asked for */

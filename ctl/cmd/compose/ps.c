@@ -5,15 +5,16 @@
 #include "common/model/reason.h"
 #include "common/model/service.h"
 #include "common/text.h"
-#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/log_options.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/logs.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/task.h"
+#include "ctl/show/log_lines.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 
-enum { LOGS_WAIT_MS = 10 * 1000, ERROR_CHARS = 60 };
+enum { ERROR_CHARS = 60 };
 
 /* ---- ps ---- */
 
@@ -250,28 +251,57 @@ static int compose_ps(struct ctl *c)
 
 /* ---- logs ---- */
 
+/* Kept logs go by name. A name that the project does not know needs such logs, and a time. */
+static int select_kept(struct ctl *c, const struct deployed *d, bool has_time,
+                       Skep__KeptLogSelector *kept, struct err *e)
+{
+    LIST_ADD(&c->arena, kept->n_stacks, kept->stacks, (char *)d->name);
+    for (size_t i = 0; i < d->named.count; i++) {
+        char *name = (char *)stack_service_name(&c->arena, d->name, d->named.items[i]);
+        Skep__KeptLogSelector one = *kept;
+
+        one.service_names = &name;
+        one.n_service_names = 1;
+        LIST_ADD(&c->arena, kept->n_service_names, kept->service_names, name);
+        if (deployed_knows(d, d->named.items[i]))
+            continue;
+        bool exists = kept_logs_exist(c, &one);
+
+        if (!exists || !has_time)
+            return err_set(e, ERR_NOT_FOUND, "no such service: %.80s%s", d->named.items[i],
+                           exists ? "; " LOG_KEPT_HINT : "");
+    }
+    return 0;
+}
+
 static int compose_logs(struct ctl *c)
 {
-    const char *tail = flags_string(c->flags, "tail");
+    Skep__KeptLogSelector kept = SKEP__KEPT_LOG_SELECTOR__INIT;
+    Skep__LogsOpenRequest range = SKEP__LOGS_OPEN_REQUEST__INIT;
     struct deployed d;
-    struct project_logs_options o = { .services = &d.selected,
-                                      .slot = flags_u64(c->flags, "index"),
-                                      .tail = -1,
-                                      .follow = flags_bool(c->flags, "follow"),
-                                      .timestamps = flags_bool(c->flags, "timestamps"),
-                                      .no_prefix = flags_bool(c->flags, "no-log-prefix"),
-                                      .wait_ms = LOGS_WAIT_MS };
     struct err e = { 0 };
-    int rc = compose_read_time(c, "since", &o.since_ns, &e);
+    int rc = log_options_read_range(c, &kept, &range, &e);
+    const struct project_logs_options o = { .services = &d.selected,
+                                            .slot = flags_u64(c->flags, "index"),
+                                            .tail = range.tail,
+                                            .since_ns = range.since,
+                                            .until_ns = range.until,
+                                            .kept = range.kept,
+                                            .sorted = true,
+                                            .follow = flags_bool(c->flags, "follow"),
+                                            .timestamps = flags_bool(c->flags, "timestamps"),
+                                            .no_prefix = flags_bool(c->flags, "no-log-prefix"),
+                                            .wait_ms = LOG_LINES_WAIT_MS };
 
     if (rc == 0)
-        rc = compose_read_time(c, "until", &o.until_ns, &e);
-    if (rc == 0 && strcmp(tail, "all") != 0 && text_parse_i64(tail, &o.tail, NULL) < 0)
-        rc = err_set(&e, ERR_INVALID, "invalid --tail \"%.40s\": use a number or all", tail);
-    o.tail = MAX(o.tail, (int64_t)-1);
+        rc = deployed_open_unchecked(c, compose_options(c, flags_arg_count(c->flags)), &d, &e);
     if (rc == 0)
-        rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
-    if (rc == 0 && d.selected.count > 0)
+        rc = select_kept(c, &d, o.kept != NULL, &kept, &e);
+    if (rc == 0 && d.selected.count == 0 && !kept_logs_exist(c, &kept))
+        return 0;
+    if (rc == 0 && d.selected.count == 0 && o.kept == NULL)
+        (void)fprintf(c->err, "Nothing of this is deployed; " LOG_KEPT_HINT ".\n");
+    else if (rc == 0)
         rc = project_logs_print_all(c, &o, &e);
     return rc < 0 ? compose_error(c, rc, &e) : 0;
 }
@@ -294,6 +324,7 @@ const struct cmd command_compose_ps = {
 const struct cmd command_compose_logs = {
     .name = "compose logs", .run = compose_logs, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
     .summary = "Show the logs of a project's services",
+    .details = LOG_DETAILS,
     OPTIONS(BOOL("follow", 'f', "Follow log output"),
             OPT("index", FLAG_U64, NULL, "Show only the replica with this number"),
             HIDDEN("no-color", FLAG_BOOL),
@@ -301,6 +332,6 @@ const struct cmd command_compose_logs = {
             STR("since", 0, NULL, NULL, "Show logs since a timestamp (\"2026-01-02T13:23:37Z\") or a duration ago (\"42m\")", NULL),
             STR("tail", 'n', NULL, "all", "Number of lines to show from the end of each task's log", "all"),
             BOOL("timestamps", 't', "Show timestamps"),
-            STR("until", 0, NULL, NULL, "Show logs before a timestamp or a duration ago", NULL)),
+            FLAG_LOG_UNTIL),
 };
 /* clang-format on */

@@ -1,265 +1,204 @@
-/* Implements `service logs`: subscribes at the manager and reads by blocking queries. */
+/* Implements `service logs` and `service prune-logs`. */
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/hash.h"
-#include "common/map.h"
+#include "common/id.h"
 #include "common/text.h"
-#include "ctl/client/log_details.h"
-#include "ctl/client/log_reader.h"
 #include "ctl/client/objects.h"
-#include "ctl/show/terminal.h"
-#include "ctl/cmd/cmd.h"
 #include "ctl/cmd/log_options.h"
 #include "ctl/ops/task.h"
-
-enum { READ_WAIT_MS = 10 * 1000 };
-
-struct source {
-    const char *id;    /* of a task */
-    const char *label; /* "web.1.abc@node" */
-};
+#include "ctl/show/log_lines.h"
 
 struct logs {
-    struct ctl *c;
-    const Skep__Service *service;
-    const Skep__Task *task; /* set when a task was named */
-    struct objects nodes;
-    struct map sources; /* by task id */
-    size_t width;       /* of the widest label, for the bars to align */
-    bool raw;           /* lines without labels: --raw, or from a terminal, as docker's */
+    struct log_lines lines;
+    Skep__KeptLogSelector kept;
+    Skep__Service *service;
+    struct objects nodes, tasks;
 };
 
-/* ---- labels ---- */
-
-static const char *node_label(struct logs *l, const char *node_id)
+/* Returns "web.1.abc@node". */
+static const char *make_label(struct logs *l, struct arena *a, const Skep__Task *t,
+                              const char *service)
 {
-    const Skep__Node *n;
-
-    if (flags_bool(l->c->flags, "no-resolve"))
-        return node_id;
-    if (l->nodes.count == 0 &&
-        object_list(ctl_context(l->c), SKEP__KIND__KIND_NODE, NULL, &l->nodes, NULL) < 0)
-        return node_id;
-    n = objects_node(&l->nodes, node_id);
-    return n != NULL ? node_name(n) : node_id;
-}
-
-/* The source of a log line, from which its label is made. */
-struct origin {
-    const char *service_id;
-    const char *task_id;
-    const char *node_id;
-    uint64_t slot;
-};
-
-static const char *make_label(struct logs *l, const struct origin *o)
-{
-    struct ctl *c = l->c;
+    struct ctl *c = l->lines.c;
     bool resolve = !flags_bool(c->flags, "no-resolve");
-    const char *id =
-        flags_bool(c->flags, "no-trunc") ? o->task_id : id_short(&c->arena, o->task_id);
-    const char *service = resolve && l->service != NULL ? service_name(l->service) : o->service_id;
-    const char *node = node_label(l, o->node_id);
+    const char *id = flags_bool(c->flags, "no-trunc") ? t->id : id_short(a, t->id);
+    const Skep__Node *n = NULL;
 
+    if (resolve && (l->nodes.count > 0 ||
+                    object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &l->nodes, NULL) == 0))
+        n = objects_node(&l->nodes, t->node_id);
+    const char *node = n != NULL ? node_name(n) : t->node_id;
+
+    if (!resolve || service == NULL)
+        service = t->service_id;
     if (flags_bool(c->flags, "no-task-ids"))
-        return arena_printf(&c->arena, "%s.%" PRIu64 "@%s", service, o->slot, node);
-    return arena_printf(&c->arena, "%s.%" PRIu64 ".%s@%s", service, o->slot, id, node);
+        return arena_printf(a, "%s.%" PRIu64 "@%s", service, t->slot, node);
+    return arena_printf(a, "%s.%" PRIu64 ".%s@%s", service, t->slot, id, node);
 }
 
-static struct source *add_source(struct logs *l, const struct origin *o)
+static const char *label(struct log_lines *lines, struct context *c, const Skep__LogMessage *m)
 {
-    struct arena *a = &l->c->arena;
-    struct source *s = ARENA_NEW(a, struct source);
-
-    s->id = arena_strdup(a, o->task_id);
-    s->label = make_label(l, o);
-    map_add(&l->sources, hash_str(s->id, 0), s);
-    l->width = MAX(l->width, text_width(s->label));
-    return s;
-}
-
-static bool has_id(const void *value, const void *key)
-{
-    return strcmp(((const struct source *)value)->id, key) == 0;
-}
-
-static struct source *source_of(struct logs *l, const Skep__LogMessage *m)
-{
-    struct origin origin = { m->service_id, m->task_id, m->node_id, 0 };
+    struct logs *l = CONTAINER_OF(lines, struct logs, lines);
+    Skep__Task t = { .id = m->task_id, .service_id = m->service_id, .node_id = m->node_id };
+    const Skep__Task *listed = objects_task(&l->tasks, m->task_id);
     Skep__Object *o = NULL;
-    struct source *known = map_find(&l->sources, hash_str(m->task_id, 0), has_id, m->task_id);
 
-    if (known != NULL)
-        return known;
-    if (object_get(ctl_context(l->c), SKEP__KIND__KIND_TASK, m->task_id, &o, NULL) == 0 &&
+    if (m->origin != NULL) {
+        t.slot = m->origin->slot;
+        return make_label(l, c->arena, &t, m->origin->service_name);
+    }
+    if (listed == NULL && !lines->no_label &&
+        object_get(c, SKEP__KIND__KIND_TASK, t.id, &o, NULL) == 0 &&
         o->object_case == SKEP__OBJECT__OBJECT_TASK)
-        origin.slot = o->task->slot;
-    return add_source(l, &origin);
+        listed = o->task;
+    t.slot = listed != NULL ? listed->slot : 0;
+    return make_label(l, c->arena, &t, l->service != NULL ? service_name(l->service) : NULL);
 }
 
-/* ---- lines ---- */
-
-static void print_details(const struct logs *l, FILE *out, const Skep__LogMessage *m)
-{
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    const char *details = l->raw ? log_details(&scratch, m) : m->details; /* a label has the ids */
-
-    if (details[0] != '\0')
-        (void)fprintf(out, "%s ", details);
-}
-
-static void print_message(struct logs *l, const Skep__LogMessage *m)
-{
-    struct ctl *c = l->c;
-    FILE *out = m->is_stderr ? c->err : c->out;
-    FILE *terminal = m->is_stderr ? c->err_terminal : c->out_terminal;
-    char time[TEXT_TIME_MAX];
-    const struct source *s = l->raw ? NULL : source_of(l, m);
-
-    if (m->is_stderr)
-        (void)fflush(c->out); /* lines of both streams keep their order on a terminal */
-    if (flags_bool(c->flags, "timestamps"))
-        (void)fprintf(out, "%.19s.%09" PRId64 "Z ", text_format_time(time, m->timestamp),
-                      m->timestamp % TEXT_NS_PER_S);
-    if (s != NULL)
-        (void)fprintf(out, "%s%*s    | ", s->label, (int)(l->width - text_width(s->label)), "");
-    if (flags_bool(c->flags, "details"))
-        print_details(l, out, m);
-    if (terminal != NULL) {
-        (void)fflush(out);
-        terminal_put_log(terminal, m->data.data, m->data.len);
-    } else {
-        (void)fwrite(m->data.data, 1, m->data.len, out);
-    }
-    (void)fputc('\n', out);
-}
-
-static void print_notes(struct logs *l, const Skep__LogsReadResponse *r)
-{
-    (void)fflush(l->c->out);
-    for (size_t i = 0; i < r->n_warnings; i++)
-        (void)fprintf(l->c->err, "warning: incomplete log stream: %s\n",
-                      terminal_line(&l->c->arena, r->warnings[i]));
-    if (r->dropped > 0)
-        (void)fprintf(l->c->err, "warning: %" PRIu64 " messages were lost\n", r->dropped);
-}
-
-/* ---- reading ---- */
-
-static int read_some(struct logs *l, struct log_reader *reader, bool *ret_done, struct err *e)
-{
-    const Skep__LogsReadResponse *answer = NULL;
-    int rc = log_reader_next(reader, &answer, e);
-
-    if (rc < 0)
-        return rc;
-    for (size_t i = 0; !l->raw && i < answer->n_messages; i++)
-        (void)source_of(l, answer->messages[i]); /* may call the manager, so not in the pause */
-    log_reader_pause(reader);
-    for (size_t i = 0; i < answer->n_messages; i++)
-        print_message(l, answer->messages[i]);
-    print_notes(l, answer);
-    *ret_done = answer->done;
-    return fflush(l->c->out) == 0 && ferror(l->c->out) == 0
-               ? 0
-               : err_set(e, ERR_IO, "cannot write the output");
-}
-
-/* A service, else a task. */
-static int find_target(struct logs *l, const char *ref, struct err *e)
-{
-    Skep__Service *s = NULL;
-    Skep__Task *t = NULL;
-    int rc = service_get(ctl_context(l->c), ref, &s, e);
-
-    if (rc == -ERR_NOT_FOUND) {
-        rc = task_get(ctl_context(l->c), ref, &t, e);
-        if (rc == -ERR_NOT_FOUND)
-            return err_set(e, ERR_NOT_FOUND, "no such task or service: %.80s", ref);
-        if (rc < 0)
-            return rc;
-        l->task = t;
-        if (service_get(ctl_context(l->c), l->task->service_id, &s, NULL) < 0)
-            s = NULL;
-    } else if (rc < 0) {
-        return rc;
-    }
-    l->service = s;
-    l->raw = flags_bool(l->c->flags, "raw") ||
-             (s != NULL && s->spec->task != NULL && s->spec->task->container != NULL &&
-              s->spec->task->container->tty);
-    return 0;
-}
-
-/* Labels are as wide as the one with the most digits will be, so that bars align from the start. */
+/* Labels are as wide as the widest will be, so that bars align from the start. */
 static void guess_width(struct logs *l)
 {
-    const Skep__ServiceSpec *spec = l->service != NULL ? l->service->spec : NULL;
-    struct objects tasks = { 0 };
+    struct ctl *c = l->lines.c;
 
-    if (spec == NULL || l->task != NULL || l->raw)
+    if (l->lines.request.n_service_ids == 0 || l->lines.no_label ||
+        tasks_of_services(ctl_context(c), &l->service->id, 1, &l->tasks, NULL) < 0)
         return;
-    if (tasks_of_services(ctl_context(l->c), &l->service->id, 1, &tasks, NULL) < 0)
-        return;
-    for (size_t i = 0; i < tasks.count; i++) {
-        const Skep__Task *t = tasks.items[i]->task;
+    for (size_t i = 0; i < l->tasks.count; i++) {
+        const Skep__Task *t = l->tasks.items[i]->task;
 
-        if (tasks.items[i]->object_case == SKEP__OBJECT__OBJECT_TASK && t->node_id[0] != '\0')
-            (void)add_source(l, &(struct origin){ t->service_id, t->id, t->node_id, t->slot });
+        if (l->tasks.items[i]->object_case == SKEP__OBJECT__OBJECT_TASK && t->node_id[0] != '\0')
+            l->lines.width = MAX(l->lines.width,
+                                 text_width(make_label(l, &c->arena, t, service_name(l->service))));
     }
 }
 
-/* Sets *ret_whole to false when lines are missing; print_notes() has said why. */
-static int read_all(struct logs *l, bool *ret_whole, struct err *e)
+/* Finds the kept logs of a service by its name, or of a task by its whole id. */
+static int find_removed(struct logs *l, char *ref, struct err *e)
 {
-    Skep__LogsOpenRequest request = SKEP__LOGS_OPEN_REQUEST__INIT;
-    char *id = l->task != NULL ? l->task->id : l->service->id;
-    const struct log_reader_options o = {
-        .client = l->c->client, .request = &request, .now_ns = l->c->now_ns, .wait_ms = READ_WAIT_MS
-    };
-    struct log_reader *reader = NULL;
-    bool done = false;
-    int rc = log_options_read(l->c, &request, e);
+    struct ctl *c = l->lines.c;
 
-    request.task_ids = request.service_ids = &id;
-    request.n_task_ids = l->task != NULL;
-    request.n_service_ids = l->task == NULL;
-    request.follow = flags_bool(l->c->flags, "follow");
-    request.details = flags_bool(l->c->flags, "details");
-    if (rc == 0)
-        rc = log_reader_open(&o, &reader, e);
-    while (rc == 0 && !done)
-        rc = read_some(l, reader, &done, e);
-    if (rc == 0)
-        *ret_whole = log_reader_check(reader, NULL) == 0;
-    log_reader_free(reader);
-    return rc;
+    LIST_ADD(&c->arena, l->kept.n_service_names, l->kept.service_names, ref);
+    bool exists = kept_logs_exist(c, &l->kept);
+
+    if (!exists && id_valid(ref)) {
+        l->kept.n_service_names = 0;
+        LIST_ADD(&c->arena, l->kept.n_task_ids, l->kept.task_ids, ref);
+        exists = kept_logs_exist(c, &l->kept);
+    }
+    if (exists && l->lines.request.kept != NULL)
+        return 0;
+    return err_set(e, ERR_NOT_FOUND, "no such task or service: %.80s%s", ref,
+                   exists ? "; " LOG_KEPT_HINT : "");
+}
+
+/* Finds a service, else a task. */
+static int find_target(struct logs *l, const char *ref, struct err *e)
+{
+    struct context *c = ctl_context(l->lines.c);
+    Skep__LogsOpenRequest *q = &l->lines.request;
+    Skep__Task *t = NULL;
+    int rc = service_get(c, ref, &l->service, e);
+
+    if (rc == 0) {
+        LIST_ADD(c->arena, q->n_service_ids, q->service_ids, l->service->id);
+        LIST_ADD(c->arena, l->kept.n_service_names, l->kept.service_names,
+                 (char *)service_name(l->service));
+    } else if (rc == -ERR_NOT_FOUND && (rc = task_get(c, ref, &t, e)) == 0) {
+        q->task_ids = l->kept.task_ids = &t->id;
+        q->n_task_ids = l->kept.n_task_ids = 1;
+        if (service_get(c, t->service_id, &l->service, NULL) < 0)
+            l->service = NULL;
+    }
+    const Skep__TaskSpec *spec = l->service != NULL ? l->service->spec->task : NULL;
+
+    /* A terminal's lines have no label, as docker's. */
+    l->lines.no_label |= spec != NULL && spec->container != NULL && spec->container->tty;
+    return rc == -ERR_NOT_FOUND ? find_removed(l, (char *)ref, e) : rc;
 }
 
 static int service_logs(struct ctl *c)
 {
-    struct logs l = { .c = c };
-    bool whole = false;
+    struct logs l = { .lines = { .c = c,
+                                 .request = SKEP__LOGS_OPEN_REQUEST__INIT,
+                                 .label = label,
+                                 .sorted = true,
+                                 .timestamps = flags_bool(c->flags, "timestamps"),
+                                 .no_label = flags_bool(c->flags, "raw") },
+                      .kept = SKEP__KEPT_LOG_SELECTOR__INIT };
     struct err e = { 0 };
-    int rc;
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = find_target(&l, flags_arg(c->flags, 0), &e);
+    l.lines.request.follow = flags_bool(c->flags, "follow");
+    l.lines.request.details = flags_bool(c->flags, "details");
+    int rc = log_options_read_range(c, &l.kept, &l.lines.request, &e);
+
+    if (rc == 0)
+        rc = find_target(&l, flags_arg(c->flags, 0), &e);
     if (rc == 0) {
         guess_width(&l);
-        rc = read_all(&l, &whole, &e);
+        rc = log_lines_open(&l.lines, LOG_LINES_WAIT_MS, &e);
     }
-    map_deinit(&l.sources);
+    for (bool done = false; rc == 0 && !done;)
+        rc = log_lines_print(&l.lines, &done, &e);
+    bool whole =
+        rc == 0 && log_reader_check(l.lines.reader, NULL) == 0; /* a warning said why not */
+
+    log_lines_deinit(&l.lines);
     return rc < 0 ? ctl_error(c, rc, &e) : whole ? 0 : CMD_EXIT_FAILED;
+}
+
+static int prune_logs(struct ctl *c, const char *ref, struct err *e)
+{
+    Skep__KeptLogSelector selector = SKEP__KEPT_LOG_SELECTOR__INIT;
+    Skep__Service *s = NULL;
+    struct kept_logs kept;
+    char size[TEXT_SHORT_MAX];
+    /* A removed service's name may be the start of another's id. */
+    bool exists = service_get(ctl_context(c), ref, &s, NULL) == 0 &&
+                  (id_valid(ref) || strcmp(ref, service_name(s)) == 0);
+    const char *name = exists ? service_name(s) : ref;
+
+    selector.erase = true;
+    LIST_ADD(&c->arena, selector.n_service_names, selector.service_names, (char *)name);
+    int rc = kept_logs_ask(c, &selector, &kept, e);
+
+    if (rc < 0)
+        return rc;
+    if (!exists && kept.bytes == 0 && kept.faults.count == 0)
+        return err_set(e, ERR_NOT_FOUND, "no service and no kept logs have the name %.80s", name);
+    (void)fprintf(c->out, "%s: deleted %s of kept logs\n", name,
+                  text_format_bytes(size, (int64_t)kept.bytes));
+    if (exists)
+        (void)fprintf(c->err, "The logs of its existing containers stay, also of ended ones.\n");
+    if (kept.faults.count > 0)
+        return err_set(e, ERR_UNAVAILABLE, "logs of %.80s may remain, so repeat this later: %s",
+                       name, strings_join(&c->arena, &kept.faults, "; "));
+    return 0;
+}
+
+static int service_prune_logs(struct ctl *c)
+{
+    int status = 0;
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    for (int i = 0; i < flags_arg_count(c->flags); i++) {
+        struct err e = { 0 };
+        int rc = prune_logs(c, flags_arg(c->flags, i), &e);
+
+        if (rc < 0)
+            status = ctl_error(c, rc, &e);
+    }
+    return status;
 }
 
 /* clang-format off */
 const struct cmd command_service_logs = {
     .name = "service logs", .run = service_logs, ARGS(1, 1, "SERVICE|TASK"), .complete = "service",
     .summary = "Fetch the logs of a service or task",
-    .details = TASKS,
+    .details = LOG_DETAILS " " TASKS,
     OPTIONS(BOOL("details", 0, "Show extra details provided to logs"),
             BOOL("follow", 'f', "Follow log output"),
             BOOL("no-resolve", 0, "Do not map IDs to Names in output"),
@@ -267,6 +206,12 @@ const struct cmd command_service_logs = {
             BOOL("no-trunc", 0, "Do not truncate output"),
             BOOL("raw", 0, "Do not neatly format logs"),
             FLAG_LOG_SINCE, FLAG_LOG_TAIL,
-            BOOL("timestamps", 't', "Show timestamps")),
+            BOOL("timestamps", 't', "Show timestamps"), FLAG_LOG_UNTIL),
+};
+
+const struct cmd command_service_prune_logs = {
+    .name = "service prune-logs", .run = service_prune_logs, ARGS(1, CMD_ARGS_ANY, "SERVICE [SERVICE...]"), .complete = "service",
+    .summary = "Delete the kept logs of services on all hosts",
+    .details = "The services may be gone. The logs of existing containers stay. The exit status is 1 if a host does not answer.",
 };
 /* clang-format on */

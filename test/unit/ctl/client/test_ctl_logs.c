@@ -69,6 +69,7 @@ TEST(following_survives_the_leader)
     after.messages = second;
     before.n_messages = after.n_messages = 2;
     after.done = true;
+    k.has_no_past = true;
     k.first_logs = &before;
     k.logs = &after;
     k.logs_down = 50;
@@ -88,6 +89,7 @@ TEST(following_survives_the_leader)
     ck_assert_int_eq(k.logs_since, 0);
     result_free(&r);
     k.first_logs = &before;
+    k.has_no_past = false;
     r = RUN(&k, "service", "logs", "--raw", "api9");
     ck_assert_str_eq(r.out, "1\n2\n");
     ck_assert_ptr_nonnull(strstr(r.err, "subscription is over"));
@@ -120,6 +122,7 @@ TEST_LOOP(following_forgets_tasks_whose_lines_cannot_repeat, 0, 2)
     after.messages = again;
     after.n_messages = ARRAY_LEN(again);
     after.done = true;
+    k.has_no_past = true;
     k.first_logs = &before;
     k.logs = &after;
     struct result r = RUN(&k, "service", "logs", "--follow", "--raw", "api9");
