@@ -75,6 +75,11 @@ static const struct flag table[] = {
     { .name = "keep-images",
       .kind = FLAG_BOOL,
       .help = "Do not remove images that agentd pulled when disk space is low" },
+    { .name = "keep-logs",
+      .kind = FLAG_BYTES,
+      .default_text = "2GiB",
+      .help = "Disk space for the logs of ended containers, which also take at most a twentieth of "
+              "the state directory's file system and 10000 files of 1MiB; 0 keeps none" },
     { .name = "data-path-addr",
       .kind = FLAG_STRING,
       .value_name = "IP",
@@ -268,6 +273,7 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     s->agent.state_dir = flags_string(f, "state-dir");
     s->agent.run_dir = flags_string(f, "run-dir");
     s->agent.engine_socket = engine;
+    s->agent.kept_log_bytes = (uint64_t)flags_bytes(f, "keep-logs");
     s->agent.keep_images = flags_bool(f, "keep-images");
     s->agent.allow_engine_access = flags_bool(f, "allow-engine-access");
     if (log_level_parse(flags_string(f, "log-level"), &s->level) < 0)

@@ -14,6 +14,7 @@
 /* clang-format off */
 #define PARTS(X) \
     X(agent_session_part) \
+    X(agent_keeper_part) \
     X(agent_relay_part) \
     X(agent_transfer_part) \
     X(agent_pauses_part) \

@@ -27,6 +27,7 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     const char *token;                   /* "" without */
     Skep__NodeAvailability availability; /* of a new node */
     enum agent_pull pull;
+    uint64_t kept_log_bytes;
     bool keep_images; /* also when the disk is short of space */
     bool share_cluster_images_only;
     uint32_t ping_ms;       /* how often, and how long the engine may take to answer; 0 = 5000 */

@@ -30,6 +30,7 @@ struct agent {
     const struct node_ids *ids;
     struct description *description;
     struct link *link;
+    struct keeper *keeper;
     struct relay *relay;
     struct request_log *requests;
     struct transfer *transfer;

@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/logs/keeper.h"
+#include "agentd/logs/relay.h"
 #include "agentd/networks/attached/attached.h"
 #include "agentd/tasks/executor/executor.h"
 #include "agentd/tasks/faults.h"
@@ -13,7 +15,6 @@
 #include "agentd/tasks/core/networks.h"
 #include "agentd/tasks/core/volume.h"
 #include "agentd/tasks/ready/ready.h"
-#include "agentd/tasks/relay.h"
 #include "agentd/tasks/requests.h"
 #include "agentd/tasks/usage.h"
 #include "agentd/session/core/plain.h"
@@ -231,6 +232,7 @@ void tasks_feed(struct tasks *t, struct task_entry *en, const struct task_event 
         task_is_terminal(en->task.state))
         usage_note_end(t->usage, en);
     fence_track(t->ag->fence, en);
+    keeper_track(t->ag, en);
     ready_track(t->ag->ready, en);
     if (was_leaving && !task_entry_is_leaving(en))
         retry_soon(t); /* the task's successor may start now */
@@ -552,6 +554,7 @@ static struct executor *new_executor(struct agent *ag)
         .networks = ag->networks,
         .images = ag->images,
         .sharing = ag->sharing,
+        .keeper = ag->keeper,
         .mirrors = ag->mirrors,
         .state_dir = ag->o.state_dir,
         .run_dir = ag->o.run_dir,

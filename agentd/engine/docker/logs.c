@@ -211,8 +211,8 @@ static void stream_done(void *ctx, const struct engine_response *r)
     int rc = r->rc;
 
     s->call = NULL;
-    if (rc == 0 && r->status >= 400)
-        rc = r->status == 404 ? -ERR_NOT_FOUND : -ERR_INTERNAL;
+    if (rc == 0 && r->status >= 400) /* 409: the container is being removed */
+        rc = r->status == 404 || r->status == 409 ? -ERR_NOT_FOUND : -ERR_INTERNAL;
     if (rc == 0)
         log_demux_end(&s->demux);
     s->done(s->ctx, rc, &r->err);

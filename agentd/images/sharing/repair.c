@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agentd/logs/keeper.h"
 #include "agentd/tasks/core/container.h"
 #include "common/clock.h"
 #include "common/folder.h"
@@ -257,10 +258,13 @@ static bool remove_container(struct repair *r, const json_t *container)
     const char *image = without_prefix(docker_json_str(container, "ImageID"));
     const char *path = arena_printf(&r->arena, "/containers/%s", docker_json_str(container, "Id"));
 
-    return docker_json_str(docker_json_get(container, "Labels"), LABEL_CLUSTER)[0] != '\0' &&
-           (json_is_true(json_object_get(r->damaged, image)) ||
-            json_object_get(r->images, image) == NULL) &&
-           host_json(r->host, "DELETE", path, NULL, NULL) == 0;
+    if (docker_json_str(docker_json_get(container, "Labels"), LABEL_CLUSTER)[0] == '\0' ||
+        (!json_is_true(json_object_get(r->damaged, image)) &&
+         json_object_get(r->images, image) != NULL))
+        return false;
+    if (strcmp(docker_json_str(container, "State"), "exited") == 0)
+        keeper_await(docker_json_str(container, "Id"));
+    return host_json(r->host, "DELETE", path, NULL, NULL) == 0;
 }
 
 /* A container keeps its layers even when its image is gone. */

@@ -60,6 +60,8 @@ struct task_entry {
     bool image_is_copy; /* it runs another node's copy, because its pull has failed */
     bool start_noted;   /* the run directory says that it was started during this boot */
     bool login_refused; /* by the registry, at its last pull */
+    bool log_copied, log_failed;   /* agentd/logs has begun a copy, and that has failed */
+    uint64_t log_stamp;            /* the start_stamp of the container at that time */
     struct task_entry *next_place; /* next entry in the same list of table.places */
 };
 

@@ -25,6 +25,7 @@ struct executor_options { /* pointers are borrowed */
     struct networks *networks;
     struct images *images;
     struct sharing *sharing;
+    struct keeper *keeper;   /* may be NULL */
     struct mirrors *mirrors; /* may be NULL */
     const char *state_dir, *run_dir, *engine_socket;
     const char *files_dir;             /* from files_open() */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agentd/engine/docker/mounted.h"
+#include "agentd/logs/keeper.h"
 #include "agentd/tasks/files/files.h"
 #include "agentd/session/core/plain.h"
 #include "common/model/compose_rules.h"
@@ -334,6 +335,12 @@ static void removed(void *ctx, const struct engine_response *r)
     job_end(j, TASK_RESULT_OK, "");
 }
 
+static void remove_again(void *ctx, uint64_t now_ms)
+{
+    (void)now_ms;
+    job_remove(ctx);
+}
+
 void job_remove(struct job *j)
 {
     struct err e = { 0 };
@@ -341,6 +348,11 @@ void job_remove(struct job *j)
     if (job_ref(j)[0] == '\0') {
         forget(j);
         job_end(j, TASK_RESULT_OK, "");
+        return;
+    }
+    if (keeper_holds(j->ex->o.keeper, job_ref(j))) {
+        loop_timer_set(j->ex->o.loop, &j->check_timer, loop_now_ms(j->ex->o.loop) + KEEPER_LOOK_MS,
+                       remove_again, j);
         return;
     }
     /* The name, unlike the id, cannot hit a container that a successor has inherited. */

@@ -9,6 +9,7 @@
 
 #include "agentd/engine/docker/container.h"
 #include "agentd/engine/docker/json.h"
+#include "agentd/logs/keeper.h"
 #include "agentd/tasks/core/container.h"
 #include "agentd/tasks/core/volume.h"
 #include "common/engine_client.h"
@@ -425,8 +426,10 @@ int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
 
         const char *state = docker_json_str(user, "State");
         if ((strcmp(state, "exited") == 0 || strcmp(state, "created") == 0) &&
-            docker_json_str(docker_json_get(user, "Labels"), LABEL_CLUSTER)[0] != '\0')
+            docker_json_str(docker_json_get(user, "Labels"), LABEL_CLUSTER)[0] != '\0') {
+            keeper_await(docker_json_str(user, "Id"));
             rc = remove_unless_used(job, path, e);
+        }
     }
     json_decref(users);
     (void)pthread_mutex_unlock(&turn);

@@ -2,8 +2,8 @@
  * of it, one LOG_PUBLISH in flight per subscription. A slow reader (pause_ms, or a full buffer)
  * pauses the engine's streams, so that memory stays bounded and the engine waits. A subscription
  * may have the proxy's requests in place of streams. Loop thread. */
-#ifndef SKEP_AGENTD_TASKS_RELAY_H
-#define SKEP_AGENTD_TASKS_RELAY_H
+#ifndef SKEP_AGENTD_LOGS_RELAY_H
+#define SKEP_AGENTD_LOGS_RELAY_H
 
 #include "agentd/part/part.h"
 

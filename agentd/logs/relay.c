@@ -1,10 +1,12 @@
-#include "agentd/tasks/relay.h"
+#include "agentd/logs/relay.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/engine/docker/logs.h"
 #include "agentd/https/core/request_log.h"
+#include "agentd/logs/keeper.h"
+#include "agentd/logs/reader.h"
 #include "agentd/session/core/plain.h"
 #include "agentd/session/link/link.h"
 #include "common/backoff.h"
@@ -25,7 +27,8 @@ enum {
     RELAY_RETRY_MS = 1000,   /* after a call that failed, or a stream that broke */
     RELAY_RETRY_MS_MAX = 8000,
     RELAY_CALL_MS = 10000,
-    RELAY_LINE_OVERHEAD = 64, /* of a line in the buffer and in the message */
+    RELAY_COPIES_MS = 20000, /* a reader waits this long for copies that are under way */
+    RELAY_DISK_MS = 20000,
 };
 
 struct relay {
@@ -35,15 +38,6 @@ struct relay {
     bool told_full; /* logged that a limit was hit */
 };
 
-struct line {
-    struct line *next;
-    struct id task_id, service_id; /* a request has only the second */
-    int64_t timestamp_ns;
-    size_t size, details_size;
-    bool is_stderr;
-    uint8_t data[]; /* the line, then its details and a NUL */
-};
-
 struct stream {
     struct stream *next;
     struct subscription *sub;
@@ -51,6 +45,7 @@ struct stream {
     char task_id[ID_CHARS + 1];
     struct log_stream *log; /* NULL: not open */
     int64_t last_ns;        /* of the newest line */
+    struct piece served;    /* what the engine has sent need not come from a kept log */
     bool ended;             /* for good */
     uint32_t retries;
     struct loop_timer reopen;
@@ -62,6 +57,12 @@ struct subscription {
     Skep__LogSubscription *m; /* owned block */
     struct stream *streams;
     struct request_reader *requests; /* instead of streams; NULL after its last line */
+    struct kept_reader *kept;        /* follows the streams */
+    struct job *reading;
+    struct loop_timer kept_timer;
+    Skep__LogOrigin *origin; /* of the last kept line that was sent */
+    uint32_t waited_ms;      /* for copies */
+    bool kept_ended;
     struct line *first, **last;
     size_t bytes;
     size_t sending; /* lines in the call in flight; SIZE_MAX = none in flight */
@@ -77,6 +78,7 @@ struct subscription {
 };
 
 static void subscription_plan(struct subscription *s, uint64_t in_ms);
+static struct stream *stream_find(const struct subscription *s, const char *task_id);
 static void subscription_unlink(struct subscription *s);
 static void subscription_free(struct subscription *s);
 
@@ -131,17 +133,11 @@ static void on_line(void *ctx, const struct log_line *l)
 {
     struct stream *st = ctx;
     struct subscription *s = st->sub;
-    size_t details_size = strlen(l->details);
-    struct line *copy = xmalloc(sizeof(*copy) + l->size + details_size + 1);
 
-    *copy = (struct line){ .task_id = id_from_str(st->task_id),
-                           .timestamp_ns = l->timestamp_ns,
-                           .size = l->size,
-                           .details_size = details_size,
-                           .is_stderr = l->is_stderr };
-    memcpy(copy->data, l->data, l->size);
-    memcpy(copy->data + l->size, l->details, details_size + 1);
-    lines_add(s, copy);
+    if (piece_line_contains(l->data, l->size, s->m->contains))
+        lines_add(s, relay_line_new(st->task_id, l));
+    if (l->timestamp_ns != 0)
+        st->served.first_ns = MIN(st->served.first_ns, l->timestamp_ns);
     st->retries = 0;
     if (l->timestamp_ns > st->last_ns)
         st->last_ns = l->timestamp_ns;
@@ -158,6 +154,10 @@ static void lines_drop(struct subscription *s, size_t count)
 
         s->first = l->next;
         s->bytes -= line_bytes(l);
+        if (l->origin != NULL) {
+            free(s->origin);
+            s->origin = l->origin;
+        }
         free(l);
     }
     if (s->first == NULL)
@@ -194,13 +194,16 @@ static void on_end(void *ctx, int rc, const struct err *why)
     struct stream *st = ctx;
     const struct task_entry *en = task_table_find(&st->rl->ag->table, st->task_id);
     bool again = st->sub->m->follow && en != NULL && !task_is_terminal(en->task.state) &&
-                 rc != -ERR_INTERNAL && rc != -ERR_NOT_FOUND;
+                 rc != -ERR_INTERNAL && rc != -ERR_NOT_FOUND &&
+                 (st->sub->m->until == 0 || st->sub->m->until > clock_wall_ns());
 
     log_stream_free(st->log);
     st->log = NULL;
     st->rl->stream_count--;
     if (rc == 0)
         st->retries = 0;
+    else
+        st->served.last_ns = st->last_ns;
     if (again) {
         reopen_later(st);
         return;
@@ -247,6 +250,13 @@ static void stream_open(struct stream *st)
     task_table_log_span(&st->rl->ag->table, en, &o.since_ns, &o.until_ns);
     o.since_ns = MAX(o.since_ns, m->since);
     o.follow = o.follow && o.until_ns == 0;
+    if (m->until != 0 && (o.until_ns == 0 || m->until < o.until_ns))
+        o.until_ns = m->until;
+    if (m->tail > 0 && (m->until != 0 || m->contains[0] != '\0'))
+        o.tail = -1; /* the engine would count lines that do not pass; the client cuts */
+    st->served = (struct piece){ .container = piece_key(o.container_id),
+                                 .first_ns = o.tail < 0 ? INT64_MAX : en->task.inherited_at_ns,
+                                 .last_ns = o.until_ns != 0 ? o.until_ns : INT64_MAX };
     if (st->last_ns != 0) { /* after a break: only what came since */
         o.tail = -1;
         o.since_ns = st->last_ns + 1;
@@ -271,14 +281,137 @@ static void stream_free(struct stream *st)
     free(st);
 }
 
-/* ---- publishing ---- */
-
-static bool all_ended(const struct subscription *s)
+static bool streams_ended(const struct subscription *s)
 {
     for (const struct stream *st = s->streams; st != NULL; st = st->next)
         if (!st->ended)
             return false;
     return s->requests == NULL;
+}
+
+/* ---- kept logs ---- */
+
+static void kept_drop(struct subscription *s)
+{
+    loop_timer_cancel(s->rl->ag->loop, &s->kept_timer);
+    if (s->reading != NULL)
+        job_abandon(TAKE_PTR(s->reading), 0, kept_reader_free);
+    else if (s->kept != NULL)
+        kept_reader_free(s->kept);
+    s->kept = NULL;
+    s->kept_ended = true;
+}
+
+static void kept_give_up(void *ctx, uint64_t now_ms)
+{
+    struct subscription *s = ctx;
+
+    (void)now_ms;
+    kept_drop(s);
+    plain_format(s->error, sizeof(s->error),
+                 "the kept logs cannot be reached; check the disk of %s",
+                 s->rl->ag->keeper->shelf->folder);
+    s->error_sending = false;
+    subscription_plan(s, 0);
+}
+
+static void kept_yielded(void *ctx)
+{
+    struct kept_reader *r = ctx;
+    struct subscription *s = r->owner;
+
+    s->reading = NULL;
+    s->kept_ended = r->ended;
+    loop_timer_cancel(s->rl->ag->loop, &s->kept_timer);
+    for (; r->lines != NULL; r->lines = r->lines->next)
+        lines_add(s, r->lines);
+    if (r->ended && r->error.code != 0) {
+        plain_format(s->error, sizeof(s->error), "%s", r->error.message);
+        utf8_clean(s->error);
+        s->error_sending = false;
+    }
+    if (!loop_timer_armed(&s->flush))
+        subscription_plan(s, 0);
+}
+
+static void kept_add_live(struct kept_reader *r, struct piece p)
+{
+    if (r->m->kept->erase && (p.origin == NULL || !piece_is_selected(r->m->kept, p.origin)))
+        return;
+    if (p.origin != NULL)
+        p.origin = (Skep__LogOrigin *)message_clone_arena(&r->arena, &p.origin->base);
+    LIST_ADD(&r->arena, r->live_count, r->live, arena_dup(&r->arena, &p, sizeof(p)));
+}
+
+static struct kept_reader *kept_new(struct subscription *s)
+{
+    const struct agent *ag = s->rl->ag;
+    struct kept_reader *r = xcalloc(1, sizeof(*r));
+
+    r->owner = s;
+    r->shelf = log_shelf_share(ag->keeper->shelf);
+    r->m = (Skep__LogSubscription *)message_clone_arena(&r->arena, &s->m->base);
+    for (const struct stream *st = s->streams; st != NULL; st = st->next)
+        if (st->last_ns != 0)
+            kept_add_live(r, st->served);
+    if (!s->m->kept->erase)
+        return r;
+    for (const struct log_copy *c = ag->keeper->copies; c != NULL; c = c->next)
+        kept_add_live(r, c->span);
+    for (size_t i = 0; i < ag->table.count; i++) {
+        const Skep__TaskAssignment *a = ag->table.entries[i]->assignment;
+
+        if (a != NULL)
+            kept_add_live(r, (struct piece){ .origin = keeper_origin(a, &r->arena) });
+    }
+    return r;
+}
+
+/* Tells whether the answer depends on a copy under way, or on tasks that are not known yet. */
+static bool kept_is_early(const struct subscription *s)
+{
+    for (const struct log_copy *c = s->rl->ag->keeper->copies; c != NULL; c = c->next) {
+        if (c->span.origin == NULL)
+            return true;
+        const struct stream *st = stream_find(s, c->span.origin->task_id);
+
+        if (!s->m->kept->erase && piece_is_selected(s->m->kept, c->span.origin) &&
+            (st == NULL || st->served.last_ns == 0))
+            return true;
+    }
+    return !s->rl->ag->table.complete;
+}
+
+static void kept_read_on(struct subscription *s)
+{
+    struct loop *loop = s->rl->ag->loop;
+
+    s->kept_ended |= s->m->kept == NULL || s->m->follow;
+    if (s->kept_ended || s->reading != NULL || s->bytes > RELAY_BUFFER_BYTES_MAX ||
+        !streams_ended(s))
+        return;
+    if (s->kept == NULL && kept_is_early(s)) {
+        s->waited_ms += RELAY_GATHER_MS;
+        subscription_plan(s, RELAY_GATHER_MS);
+        if (s->waited_ms < RELAY_COPIES_MS)
+            return;
+        plain_format(s->error, sizeof(s->error), "some logs are still being copied; try again");
+    }
+    if (s->kept == NULL)
+        s->kept = kept_new(s);
+    if (++s->kept->shelf->readers <= RELAY_SUBSCRIPTIONS_MAX)
+        s->reading = job_launch(loop, kept_reader_run, kept_yielded, s->kept, NULL);
+    if (s->reading == NULL)
+        s->kept->shelf->readers--;
+    loop_timer_set(loop, &s->kept_timer, s->reading != NULL ? loop_now_ms(loop) + RELAY_DISK_MS : 0,
+                   kept_give_up, s);
+}
+
+/* ---- publishing ---- */
+
+static bool all_ended(const struct subscription *s)
+{
+    return streams_ended(s) && s->kept_ended;
 }
 
 /* Nothing more is read for it; it stays listed until the managers drop it. */
@@ -288,7 +421,9 @@ static void subscription_finish(struct subscription *s)
 
     s->finished = true;
     request_reader_free(TAKE_PTR(s->requests));
+    kept_drop(s);
     lines_drop(s, SIZE_MAX);
+    free(TAKE_PTR(s->origin));
     while ((st = s->streams) != NULL) {
         s->streams = st->next;
         stream_free(st);
@@ -340,16 +475,21 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
 {
     size_t bytes = 0;
     const struct line *l = s->first;
+    Skep__LogOrigin *origin = s->origin;
 
     req->entries = arena_array(a, RELAY_BATCH_ENTRIES_MAX, sizeof(req->entries[0]));
     for (; l != NULL && !s->held && req->n_entries < RELAY_BATCH_ENTRIES_MAX; l = l->next) {
         Skep__LogPublishEntry *en;
 
-        bytes += line_bytes(l);
+        bytes += line_bytes(l) + (l->origin != NULL ? message_measure(&l->origin->base).packed : 0);
         if (bytes > RELAY_BATCH_BYTES_MAX && req->n_entries > 0)
             break;
         en = MESSAGE_NEW(a, log_publish_entry);
-        en->task_id = (char *)l->task_id.s;
+        origin = l->origin != NULL ? l->origin : origin;
+        bool is_kept = origin != NULL && l->task_id.s[0] == '\0';
+
+        en->origin = is_kept && req->n_entries == 0 ? origin : l->origin;
+        en->task_id = is_kept ? origin->task_id : (char *)l->task_id.s;
         en->service_id = (char *)l->service_id.s;
         en->timestamp = l->timestamp_ns;
         en->is_stderr = l->is_stderr;
@@ -358,6 +498,10 @@ static size_t batch_make(struct subscription *s, struct arena *a, Skep__LogPubli
         req->entries[req->n_entries++] = en;
     }
     req->done = l == NULL && !s->m->follow && all_ended(s);
+    if (req->done && s->kept != NULL) {
+        req->kept = s->kept->notes;
+        req->n_kept = s->kept->note_count;
+    }
     return req->n_entries;
 }
 
@@ -376,6 +520,7 @@ static void flush_fired(void *ctx, uint64_t now_ms)
     m.session_id = link_session_id(s->rl->ag->link);
     m.subscription_id = s->m->id;
     lines_add_requests(s, &a);
+    kept_read_on(s);
     s->sending = batch_make(s, &a, &m);
     s->error_sending = s->error[0] != '\0';
     m.error = s->error;

@@ -1,0 +1,28 @@
+/* Copies one task's part of a container's log from the engine to the shelf, as a job. */
+#ifndef SKEP_AGENTD_LOGS_COPY_H
+#define SKEP_AGENTD_LOGS_COPY_H
+
+#include "agentd/engine/docker/logs.h"
+#include "agentd/logs/shelf.h"
+#include "common/arena.h"
+#include "common/job.h"
+
+struct log_copy {
+    struct log_copy *next; /* the loop owns these four */
+    struct agent *ag;
+    struct job *job;
+    uint64_t hold_until_ms;
+
+    struct arena arena; /* the job only reads these */
+    struct log_shelf *shelf;
+    const char *socket, *container_id;
+    struct piece span; /* without an origin, the container's labels give one */
+    bool existed;      /* so a missing container means a lost log */
+
+    _Atomic bool is_open; /* the container may be removed now */
+    struct err error;
+};
+
+void log_copy_run(void *copy, struct job *job);
+
+#endif
