@@ -263,6 +263,34 @@ static void deliver(void *ctx, struct job *job)
     curl_slist_free_all(d->list);
 }
 
+const char *delivery_origin(struct arena *a, const char *url)
+{
+    CURLU *parts = curl_url();
+    char *scheme = NULL, *host = NULL, *port = NULL, *origin = NULL;
+
+    if (parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+        curl_url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
+        curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+        curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK)
+        origin = arena_printf(a, "%s://%s:%s", scheme, host, port);
+    curl_free(scheme);
+    curl_free(host);
+    curl_free(port);
+    curl_url_cleanup(parts);
+    return origin;
+}
+
+static void check_server(void *ctx, struct job *job)
+{
+    CLEANUP_ARENA struct arena arena = { 0 };
+    struct delivery *d = ctx;
+    const char *origin = delivery_origin(&arena, d->to->url);
+
+    (void)job;
+    if (origin == NULL || delivery_check_server(origin, &d->error) == 0)
+        d->error.message[0] = '\0';
+}
+
 static char *stamped_mail(const Skep__Receiver *to, const char *mail)
 {
     time_t now = clock_wall_ns() / TEXT_NS_PER_S;
@@ -281,10 +309,11 @@ struct delivery *delivery_start(struct loop *loop, const Skep__Receiver *to, con
     struct delivery *d = xcalloc(1, sizeof(*d));
 
     d->to = (Skep__Receiver *)message_clone(&to->base);
-    d->body = receiver_type(to) == RECEIVER_MAIL ? stamped_mail(to, body) : xstrdup(body);
+    if (body != NULL)
+        d->body = receiver_type(to) == RECEIVER_MAIL ? stamped_mail(to, body) : xstrdup(body);
     d->on_end = on_end;
     d->ctx = ctx;
-    d->job = job_launch(loop, deliver, on_ended, d, &d->error);
+    d->job = job_launch(loop, body != NULL ? deliver : check_server, on_ended, d, &d->error);
     return d;
 }
 

@@ -1,6 +1,5 @@
 /* Lists what the cluster's settings require of a leader's host, and has it checked on this one.
  * Every manager does so, because any of them may lead when the work is due. */
-#include <curl/curl.h>
 #include <unistd.h>
 
 #include "common/message.h"
@@ -42,19 +41,10 @@ static int check_bundle(const char *path, struct err *e)
 
 static void add_server(struct need_list *l, struct arena *a, const char *url, const char *purpose)
 {
-    CURLU *parts = curl_url();
-    char *scheme = NULL, *host = NULL, *port = NULL;
+    const char *origin = delivery_origin(a, url);
 
-    if (parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
-        curl_url_get(parts, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
-        curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
-        curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK)
-        need_add(l, delivery_check_server, arena_printf(a, "%s://%s:%s", scheme, host, port),
-                 purpose);
-    curl_free(scheme);
-    curl_free(host);
-    curl_free(port);
-    curl_url_cleanup(parts);
+    if (origin != NULL)
+        need_add(l, delivery_check_server, origin, purpose);
 }
 
 static void add_backups(struct need_list *l, const struct store *s)

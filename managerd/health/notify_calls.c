@@ -12,10 +12,15 @@
 #include "managerd/model/receivers.h"
 
 enum { TICK_MS = 1000, STORE_RETRY_MS = 5000, EXIT_WAIT_S = 3 };
+/* When its network returns, a manager may reach a receiver before it hears the leader. So it first
+ * checks that the receiver's server answers, and then gives the leader this long. */
+enum { REJOIN_MS = 10 * 1000 };
 
 struct sender {
     struct outbox outbox;
     struct delivery *delivery;
+    bool checks_first; /* see REJOIN_MS */
+    bool is_check, has_checked;
 };
 
 /* What this manager has under way for one receiver. */
@@ -25,6 +30,8 @@ struct channel {
     struct sender as_leader;
     struct sender without_leader; /* it has only that problem, and is never stored */
     uint64_t leadership, version; /* when as_leader last saw the stored receiver */
+    uint64_t led_term;            /* the last one in which this manager knew a leader */
+    bool is_leaderless, was_cut_off;
     struct incoming *test_call;
     struct delivery *test;
 };
@@ -47,6 +54,7 @@ static struct channel *channel_of(struct calls *calls, const Skep__Receiver *r)
     blank.n_notices = 0;
     blank.dropped = 0;
     outbox_init(&ch->without_leader.outbox, &blank);
+    ch->without_leader.checks_first = true;
     ch->id = id_from_str(r->id);
     ch->next = health_of(calls)->channels;
     health_of(calls)->channels = ch;
@@ -132,19 +140,37 @@ static bool is_speaker(const struct calls *calls)
     return !calls_refused(calls);
 }
 
+/* A manager that finds a leader which it has not just helped to elect was only cut off. */
+static void retract_false_alarm(const struct calls *calls, struct channel *ch, bool is_leaderless)
+{
+    struct raft_status status;
+
+    raft_node_status(replica_raft(calls->replica), &status);
+    if (ch->is_leaderless && !is_leaderless)
+        ch->was_cut_off = status.term == ch->led_term || status.vote == 0;
+    ch->is_leaderless = is_leaderless;
+    if (!is_leaderless || ch->led_term == 0)
+        ch->led_term = status.term;
+    if (!is_leaderless && ch->was_cut_off) {
+        outbox_retract(&ch->without_leader.outbox);
+        ch->without_leader.has_checked = false;
+    }
+}
+
 static void observe_leadership(struct calls *calls, struct arena *a)
 {
     Skep__ProblemListResponse list = SKEP__PROBLEM_LIST_RESPONSE__INIT;
     const struct observation seen = { .list = &list, .now_ms = loop_now_ms(calls->loop) };
     Skep__Problem *no_leader = problem_calls_no_leader(calls, a);
 
-    if (no_leader != NULL && !is_speaker(calls))
-        return;
+    if (no_leader != NULL)
+        no_leader->summary = arena_strdup(a, "has no leader, or a manager is cut off from it");
     list.now = replica_env(calls->replica).wall_ns;
     list.open = &no_leader;
     list.n_open = no_leader != NULL;
     for (struct channel *ch = health_of(calls)->channels; ch != NULL; ch = ch->next) {
-        if (!ch->without_leader.outbox.is_heartbeat)
+        retract_false_alarm(calls, ch, no_leader != NULL);
+        if (!ch->without_leader.outbox.is_heartbeat && (no_leader == NULL || is_speaker(calls)))
             outbox_observe(&ch->without_leader.outbox, &seen);
     }
 }
@@ -175,7 +201,11 @@ static void run_sender(struct calls *calls, const Skep__Receiver *r, struct send
     const char *error = s->delivery != NULL ? delivery_result(s->delivery) : NULL;
     struct news news;
 
-    if (error != NULL) {
+    if (error != NULL && error[0] == '\0' && s->is_check) {
+        s->has_checked = true;
+        outbox_postpone(&s->outbox, loop_now_ms(calls->loop) + REJOIN_MS);
+        delivery_free(TAKE_PTR(s->delivery));
+    } else if (error != NULL) {
         if (error[0] != '\0')
             log_warn("notify.failed", "receiver=%s error=\"%s\"", r->name, error);
         else if (!s->outbox.is_heartbeat)
@@ -184,8 +214,12 @@ static void run_sender(struct calls *calls, const Skep__Receiver *r, struct send
         delivery_free(TAKE_PTR(s->delivery));
     }
     if (may_send && s->delivery == NULL && !backup_is_rehearsal(replica_store(calls->replica)) &&
-        outbox_take(&s->outbox, loop_now_ms(calls->loop), &arena, &news))
-        s->delivery = start(calls, r, news);
+        outbox_take(&s->outbox, loop_now_ms(calls->loop), &arena, &news)) {
+        s->is_check = s->checks_first && !s->has_checked && news.problems[0]->ended_at == 0;
+        s->has_checked = false;
+        s->delivery = s->is_check ? delivery_start(calls->loop, r, NULL, on_delivered, calls)
+                                  : start(calls, r, news);
+    }
 }
 
 static void on_tick(void *ctx, uint64_t now_ms);

@@ -37,14 +37,21 @@ struct voters {
     uint32_t count, online;
     const struct raft_member *copied; /* its disk was set back or is a copy; NULL = none */
     bool forked;                      /* the log of one contradicts this manager's */
-    char missing[96];                 /* "m2 13 s ago, m3 never" */
+    const char *self;
+    char missing[64]; /* "m2 13 s ago, m3 never" */
 };
+
+static const char *name_of(const struct calls *calls, const struct raft_member *member)
+{
+    const Skep__Node *node = store_node(replica_store(calls->replica), member->node_id.s);
+    const char *name = node != NULL && node->description != NULL ? node->description->hostname : "";
+
+    return name[0] != '\0' ? name : member->address;
+}
 
 static void add_missing(const struct calls *calls, const struct raft_member *member,
                         struct voters *v)
 {
-    const Skep__Node *node = store_node(replica_store(calls->replica), member->node_id.s);
-    const char *name = node != NULL && node->description != NULL ? node->description->hostname : "";
     uint64_t seen_ms = replica_last_contact(calls->replica, member->raft_id)->ms;
     size_t used = strlen(v->missing);
     char since[32] = "never";
@@ -53,18 +60,20 @@ static void add_missing(const struct calls *calls, const struct raft_member *mem
         (void)snprintf(since, sizeof(since), "%lu s ago",
                        (unsigned long)((loop_now_ms(calls->loop) - seen_ms) / 1000));
     (void)snprintf(v->missing + used, sizeof(v->missing) - used, "%s%s %s", used > 0 ? ", " : "",
-                   name[0] != '\0' ? name : member->address, since);
+                   name_of(calls, member), since);
 }
 
 static struct voters count_voters(const struct calls *calls)
 {
     const struct raft_config *config = raft_node_config(replica_raft(calls->replica));
-    struct voters v = { .count = raft_config_voter_count(config) };
+    struct voters v = { .count = raft_config_voter_count(config), .self = "this manager" };
 
     for (uint32_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
 
         v.forked |= replica_has_forked(calls->replica, member->raft_id);
+        if (member->raft_id == raft_node_id(replica_raft(calls->replica)))
+            v.self = name_of(calls, member);
         if (member->role != RAFT_VOTER)
             continue;
         if (!replica_hears(calls->replica, member->raft_id)) {
@@ -122,11 +131,16 @@ void calls_explain_no_leader(struct calls *calls, struct err *e)
                       "copy or went back, so it does not vote; run 'ctl swarm init "
                       "--force-new-cluster' here",
                       v.copied->address);
+    else if (v.online > v.count / 2) /* followers do not talk, so silence proves nothing yet */
+        (void)err_set(
+            e, ERR_UNAVAILABLE,
+            "The swarm does not have a leader that %.30s knows of, though it hears %u of %u "
+            "managers. Try again in a moment; if this lasts, check the network between them",
+            v.self, v.online, v.count);
     else
-        (void)err_set(e, ERR_UNAVAILABLE,
-                      "The swarm does not have a leader: %u of %u managers are online, %u are "
-                      "needed; last seen: %s. %s",
-                      v.online, v.count, v.count / 2 + 1,
-                      v.missing[0] != '\0' ? v.missing : "all now (electing)",
-                      v.missing[0] != '\0' ? "Start managerd there" : "Try again in a moment");
+        (void)err_set(
+            e, ERR_UNAVAILABLE,
+            "The swarm does not have a leader that %.30s knows of: it hears %u of %u managers, and "
+            "%u are needed; last heard: %s. Check its network, and managerd there",
+            v.self, v.online, v.count, v.count / 2 + 1, v.missing);
 }

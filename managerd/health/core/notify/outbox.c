@@ -33,6 +33,7 @@ struct outbox_entry {
     bool present;
     uint64_t present_ms; /* adds up across short gaps, so that a crash loop lasts too */
     uint64_t absent_ms;
+    uint64_t worse_ms;       /* for which it was critical in all, while its text says less */
     int64_t absent_since_ns; /* 0: it is present or unchecked */
     unsigned returns;        /* each doubles the time for which it must stay away */
 };
@@ -128,6 +129,12 @@ static bool has_new_cause(const Skep__Problem *told, const Skep__Problem *p)
            strncmp(told->detail, p->detail, strcspn(p->detail, ".")) != 0;
 }
 
+/* The text stays critical until the problem ends, so one that flaps is sent only once more. */
+static bool is_worse(const Skep__Problem *told, const Skep__Problem *p)
+{
+    return p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL && told->severity != p->severity;
+}
+
 static void note_present(struct outbox *o, const Skep__Problem *p, uint64_t step_ms)
 {
     struct outbox_entry *e = find_entry(o, p);
@@ -141,8 +148,11 @@ static void note_present(struct outbox *o, const Skep__Problem *p, uint64_t step
     }
     if (e->problem->ended_at != 0 && e->returns < RETURNS_MAX)
         e->returns++;
+    const int64_t started_at = e->problem->started_at;
+    const bool escalates = is_worse(e->problem, p) && e->worse_ms >= o->after_ms;
     const bool is_news =
-        e->stage != WATCHED && e->present_ms >= o->after_ms && has_new_cause(e->problem, p);
+        e->stage != WATCHED &&
+        (escalates || (e->present_ms >= o->after_ms && has_new_cause(e->problem, p)));
 
     if (is_news) {
         e->stage = OWED;
@@ -152,7 +162,11 @@ static void note_present(struct outbox *o, const Skep__Problem *p, uint64_t step
     if (e->stage == WATCHED || is_news) {
         free(e->problem);
         e->problem = public_copy(p);
+        e->worse_ms = 0;
     }
+    if (is_news && escalates) /* receivers match messages by it, and a new leader's may differ */
+        e->problem->started_at = started_at;
+    e->worse_ms += is_worse(e->problem, p) ? step_ms : 0;
     e->problem->ended_at = 0;
     e->present = true;
     e->present_ms += step_ms;
@@ -246,6 +260,17 @@ void outbox_observe(struct outbox *o, const struct observation *seen)
     release_changes(o, step_ms);
 }
 
+void outbox_retract(struct outbox *o)
+{
+    for (struct outbox_entry *e = o->entries; !o->sending && e < o->entries + o->count; e++) {
+        if (e->stage == OWED) {
+            e->stage = WATCHED;
+            o->retry_ms = o->retries = 0;
+        }
+        e->present_ms = 0;
+    }
+}
+
 /* ---- sending ---- */
 
 static void add_owed(const struct outbox *o, bool ended, struct news *news)
@@ -274,6 +299,12 @@ bool outbox_take(struct outbox *o, uint64_t now_ms, struct arena *a, struct news
     o->sending = true;
     *ret = news;
     return true;
+}
+
+void outbox_postpone(struct outbox *o, uint64_t until_ms)
+{
+    o->sending = false;
+    o->retry_ms = until_ms;
 }
 
 void outbox_on_result(struct outbox *o, uint64_t now_ms, const char *error)

@@ -41,8 +41,12 @@ struct news {
 void outbox_init(struct outbox *o, const Skep__Receiver *stored);
 void outbox_deinit(struct outbox *o);
 void outbox_observe(struct outbox *o, const struct observation *seen);
+/* Forgets the problems that the receiver was not told of, unless a message is under way. */
+void outbox_retract(struct outbox *o);
 /* Returns true if a message is to be sent now; outbox_on_result() must then follow. */
 bool outbox_take(struct outbox *o, uint64_t now_ms, struct arena *a, struct news *ret);
+/* Takes the place of outbox_on_result() for a message that was not sent. */
+void outbox_postpone(struct outbox *o, uint64_t until_ms);
 /* error is "" if the receiver has accepted the message. */
 void outbox_on_result(struct outbox *o, uint64_t now_ms, const char *error);
 /* Returns the receiver as it should be stored, or NULL if it is stored so. */

@@ -24,7 +24,8 @@ static struct world {
     uint64_t now_ms;
     unsigned open, unchecked; /* a bit per subject */
     unsigned generation;      /* another one gives the subjects new ids */
-    bool down, frozen;
+    bool down, frozen, critical;
+    unsigned criticals;
     const char *fault; /* makes the subjects unfit nodes */
     unsigned messages, writes, dropped, starts[SUBJECTS], ends[SUBJECTS];
 } w;
@@ -73,6 +74,8 @@ static void observe(struct arena *a)
         p->code = arena_strdup(a, i % 2 == 0 ? "task-failed" : "volume-backup-old");
         p->summary = arena_printf(a, "fails at %u", (unsigned)w.now_ms);
         p->detail = arena_strdup(a, "The password hush is wrong.");
+        p->severity =
+            w.critical ? SKEP__PROBLEM__SEVERITY__CRITICAL : SKEP__PROBLEM__SEVERITY__WARNING;
         if (w.fault != NULL) {
             spec_set_all(&p->base, a, "kind=node code=node-unfit");
             p->detail = arena_printf(a, "%s. It is %u.", w.fault, (unsigned)w.now_ms);
@@ -91,6 +94,7 @@ static void receive(const struct news *news)
         const Skep__Problem *p = news->problems[i];
 
         ck_assert_ptr_null(strstr(p->detail, "hush"));
+        w.criticals += p->ended_at == 0 && p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL;
         (p->ended_at != 0 ? w.ends : w.starts)[p->id[0] - '0']++;
     }
 }
@@ -135,6 +139,34 @@ TEST(another_fault_of_an_unfit_node_is_sent_too)
     pass(HOUR_S, 1);
     pass(HOUR_S, 0);
     ck_assert(w.starts[0] == 2 && w.ends[0] == 1 && w.writes == 3);
+}
+
+TEST_LOOP(a_warning_that_becomes_critical_is_sent_once_more, 0, 2)
+{
+    pass(HOUR_S, 1);
+    w.critical = true;
+    pass(30, 1);
+    ck_assert_uint_eq(w.messages, 1);
+    for (int i = 0; i < 20; i++) {
+        w.down = _i == 1 && i == 0;
+        w.critical = i % 2 == 0;
+        pass(100, 1);
+        elect();
+        ck_assert_uint_eq(w.criticals, !w.down);
+    }
+    pass(HOUR_S, 0);
+    ck_assert(w.starts[0] == 2 && w.ends[0] == 1);
+}
+
+TEST(only_what_was_not_sent_is_retracted)
+{
+    pass(HOUR_S, 1);
+    w.down = true;
+    pass(HOUR_S, 3);
+    outbox_retract(&w.outbox);
+    w.down = false;
+    pass(HOUR_S, 0);
+    ck_assert(w.ends[0] == 1 && w.starts[1] + w.ends[1] == 0);
 }
 
 TEST(a_cause_and_its_effects_are_one_message)
