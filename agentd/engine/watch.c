@@ -184,6 +184,7 @@ static void events_up(void *ctx)
     bool was_lost = w->engine_lost;
 
     w->events_up = true;
+    w->state.run = loop_now_ms(w->ag->loop);
     w->engine_lost = false;
     PARTS_EACH(w->ag, on_engine_stream, was_lost);
 }
@@ -196,6 +197,7 @@ static void events_down(void *ctx, const struct err *why)
         return; /* once per loss, not per attempt */
     log_warn("engine.events", "state=lost error=\"%s\" next=reconnect", why->message);
     w->events_up = false;
+    w->state.run = 0;
     if (w->state.live_restore || why->code == ERR_RATE || why->code == ERR_TOO_BIG)
         return; /* the containers stay, or the agent ended the stream itself */
     w->engine_lost = true;

@@ -22,6 +22,7 @@ struct engine_state {
     bool listed;                   /* `found` is a list of this identity's containers */
     struct container_entry *found; /* the last list, ordered by task id */
     size_t found_count;
+    uint64_t run; /* differs after each restart of the engine; 0 while one might be missed */
 };
 
 /* Asks the engine for a new list of containers. */

@@ -126,6 +126,7 @@ void faults_report(const struct task_table *table, struct pauses *pauses, uint64
 
         if (!should_work(en))
             continue;
+        health->unbounded_logs += en->task.container.log_unbounded;
         if (is_undecided(&en->fault_watch))
             health->tasks_checked = false;
         if (!en->fault_watch.lasting)

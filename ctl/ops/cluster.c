@@ -78,6 +78,7 @@ static void set_own_settings(json_t *cluster, const Skep__ClusterSpec *s)
                         : "default");
     json_object_set_new(cluster, "HealHosts",
                         json_boolean(s->healing != SKEP__CLUSTER_SPEC__HEALING__HEALING_OFF));
+    json_object_set_new(cluster, "LogLimit", json_integer(MAX(s->log_limit, 0)));
     json_object_set_new(cluster, "FastFailover", json_boolean(!s->no_fast_failover));
     json_object_set_new(cluster, "EncryptNetworks", json_boolean(s->encrypt_networks));
     json_object_set_new(cluster, "EncryptionPort",

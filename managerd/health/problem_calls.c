@@ -11,6 +11,8 @@
 #include "managerd/model/control.h"
 #include "managerd/requests/part.h"
 #include "managerd/mirrors/core/keeper.h"
+#include "managerd/store/each.h"
+#include "managerd/store/levels.h"
 #include "managerd/tasks/part.h"
 
 enum { CHECK_INTERVAL_MS = 5000 };
@@ -182,13 +184,45 @@ Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a)
     return p;
 }
 
+/* Returns NULL unless a log grows without a limit, and the caller can change that. */
+static char *advice_on_logs(struct incoming *in)
+{
+    const struct core_env env = replica_env(calls_of(in)->replica);
+    struct access who;
+    size_t count = 0;
+
+    if (level_of_cluster(env.store) < LEVEL_7 ||
+        calls_check_rights(in, &who, &(struct err){ 0 }) < 0 || who.role != ACCESS_ADMIN)
+        return NULL;
+    EACH_OBJECT (Skep__Node, n, env.store, SKEP__KIND__KIND_NODE) {
+        const Skep__NodeHealth *h = env.heartbeat(env.dispatcher_ctx, n->id, &(uint64_t){ 0 });
+
+        count += h != NULL ? h->unbounded_logs : 0;
+    }
+    int64_t limit = store_cluster(env.store)->spec->log_limit;
+
+    if (count == 0 || limit < 0)
+        return NULL;
+    return arena_printf(&in->arena, "%zu running %s can fill a disk. %s", count,
+                        count == 1 ? "container's log" : "containers' logs",
+                        limit > 0
+                            ? "A container gets the cluster's log limit when it is next replaced."
+                            : "Run 'ctl cluster update --log-limit 250MB', which restarts nothing; "
+                              "'--log-limit none' ends this notice.");
+}
+
 void problem_list_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
     struct problems own = { 0 };
 
     if (replica_leading(calls->replica)) {
-        rights_reply(in, &problem_calls_list(calls)->base);
+        Skep__ProblemListResponse list = *problem_calls_list(calls);
+        char *advice = advice_on_logs(in);
+
+        list.advice = &advice;
+        list.n_advice = advice != NULL;
+        rights_reply(in, &list.base);
         return;
     }
     check(calls, &own);

@@ -225,6 +225,8 @@ static void on_cluster_stored(void *ctx, int rc, const struct err *e)
 
 static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx *tx)
 {
+    enum { LOG_LIMIT_BYTES = 250 << 20 };
+    uint32_t level = t->spec->feature_level_max != 0 ? t->spec->feature_level_max : LEVEL_NEWEST;
     Skep__Cluster cluster = SKEP__CLUSTER__INIT;
     Skep__RootCa root = SKEP__ROOT_CA__INIT;
     char digest[TOKEN_DIGEST_CHARS + 1] = "";
@@ -233,6 +235,8 @@ static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx
     struct err e = { 0 };
 
     cluster.spec = t->spec;
+    if (t->spec->log_limit == 0 && level >= LEVEL_7)
+        t->spec->log_limit = LOG_LIMIT_BYTES;
     if (x509_root_digest(buf_str(&t->root_pem), digest, &e) < 0)
         return; /* cannot fail: this host has just made it */
     core_token(&env, digest, t->worker_token);
@@ -251,8 +255,7 @@ static void add_cluster(struct host *host, struct swarm_task *t, struct store_tx
     cluster.join_token_worker = t->worker_token;
     cluster.join_token_manager = t->manager_token;
     store_tx_create(tx, &cluster.base);
-    store_tx_raise(tx, cluster.spec->feature_level_max != 0 ? cluster.spec->feature_level_max
-                                                            : LEVEL_NEWEST);
+    store_tx_raise(tx, level);
     predefined_networks_add(replica_store(host->replica), &host->prng, &cluster, tx);
 }
 

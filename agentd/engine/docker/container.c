@@ -381,6 +381,12 @@ void container_task_id(const json_t *labels, const char *name, char ret[ID_CHARS
         copy_label(labels, LABEL_TASK_ID, ret);
 }
 
+static bool is_unbounded(const json_t *log)
+{
+    return strcmp(docker_json_str(log, "Type"), "json-file") == 0 &&
+           docker_json_get(docker_json_get(log, "Config"), "max-size") == NULL;
+}
+
 int container_parse_inspect(const struct engine_response *r, const char *ref,
                             struct container_facts *ret_facts,
                             struct container_identity *ret_identity, struct err *e)
@@ -408,6 +414,7 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
     f.pid = clamp_int32(docker_json_int(state, "Pid"));
     f.exit_code = clamp_int32(docker_json_int(state, "ExitCode"));
     f.oom_killed = docker_json_bool(state, "OOMKilled");
+    f.log_unbounded = is_unbounded(docker_json_get(docker_json_get(o, "HostConfig"), "LogConfig"));
     f.tty = docker_json_bool(config, "Tty");
     plain_format(f.error, sizeof(f.error), "%s", docker_json_str(state, "Error"));
     f.start_failed = f.error[0] != '\0';

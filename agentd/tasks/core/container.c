@@ -382,6 +382,33 @@ int container_plan_start(const Skep__TaskAssignment *a, const struct container_n
     return rc;
 }
 
+bool container_takes_log_limit(const Skep__TaskAssignment *a)
+{
+    const Skep__Driver *d = a->spec->task->log_driver;
+
+    for (size_t i = 0; d != NULL && i < d->n_options; i++)
+        if (strcmp(d->options[i]->key, "max-size") == 0)
+            return false;
+    return a->log_limit > 0 &&
+           (d == NULL || d->name[0] == '\0' || strcmp(d->name, "json-file") == 0);
+}
+
+void container_plan_limit_log(struct container_plan *p, uint64_t limit_bytes)
+{
+    enum { FILES = 5 };
+    json_t *body = json_loads(p->body, 0, NULL), *host = json_object_get(body, "HostConfig");
+    json_t *options = json_pack("{so so}", "max-file", json_sprintf("%d", FILES), "max-size",
+                                json_sprintf("%llu", (unsigned long long)limit_bytes / FILES));
+
+    (void)json_object_update(options,
+                             json_object_get(json_object_get(host, "LogConfig"), "Config"));
+    (void)json_object_set_new(host, "LogConfig",
+                              json_pack("{ss so}", "Type", "json-file", "Config", options));
+    free(p->body);
+    p->body = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(body);
+}
+
 void container_plan_bind(struct container_plan *p, const struct container_bind *b)
 {
     p->binds = xrealloc_array(p->binds, p->bind_count + 1, sizeof(p->binds[0]));

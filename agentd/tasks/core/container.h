@@ -109,6 +109,10 @@ int container_plan_make(const Skep__TaskAssignment *a, const struct container_no
 /* Makes a partial plan with what a start needs: networks, binds and names of volumes. */
 int container_plan_start(const Skep__TaskAssignment *a, const struct container_node *n,
                          struct container_plan *ret, struct err *e) MUST_CHECK;
+/* Tells whether the cluster's log limit applies to a planned task, if the engine has no setting. */
+bool container_takes_log_limit(const Skep__TaskAssignment *a);
+/* Adds that limit. It names the driver too, because most others would refuse the options. */
+void container_plan_limit_log(struct container_plan *p, uint64_t limit_bytes);
 /* Appends a copy of b to the plan's binds. */
 void container_plan_bind(struct container_plan *p, const struct container_bind *b);
 void container_plan_deinit(struct container_plan *p);

@@ -53,6 +53,7 @@ struct container_facts {
     int32_t exit_code;
     bool oom_killed;
     bool tty;
+    bool log_unbounded;                    /* its driver is json-file, without max-size */
     bool start_failed;                     /* the engine could not start it */
     bool of_project;                       /* it has the label of a Compose project */
     uint64_t start_stamp;                  /* differs after every start */

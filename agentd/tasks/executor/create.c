@@ -141,6 +141,41 @@ void job_create_volumes(struct job *j)
 
 /* ---- the container ---- */
 
+/* Only a created container shows the engine's log options. So the first one after the engine's
+ * start gets no limit, and is made again if it turns out to need one. */
+static uint64_t *unbounded_run(const struct job *j)
+{
+    const Skep__Driver *d = j->entry->assignment->spec->task->log_driver;
+
+    return &j->ex->unbounded_run[d != NULL && d->name[0] != '\0'];
+}
+
+static void unbounded_removed(void *ctx, const struct engine_response *r)
+{
+    if (job_answered(ctx, r))
+        job_create_container(ctx); /* which finds the container if it is still there */
+}
+
+static void limit_log(struct job *j)
+{
+    container_plan_limit_log(&j->plan, j->log_limit);
+    j->log_limit = 0;
+}
+
+static void create_again_with_limit(struct job *j)
+{
+    struct err e = { 0 };
+
+    *unbounded_run(j) = j->ex->o.engine_state->run;
+    limit_log(j);
+    j->has_facts = false;
+    /* Only volumes that were made for this container go with it: the others are mounted by name. */
+    job_sent(
+        j,
+        container_remove(j->ex->o.engine, j->facts.id, true, job_reply(j, unbounded_removed), &e),
+        &e);
+}
+
 /* Checks whose container has this task's name. The container is the task's own if the answer to an
  * earlier create was lost. */
 static void name_inspected(void *ctx, const struct engine_response *r)
@@ -157,6 +192,8 @@ static void name_inspected(void *ctx, const struct engine_response *r)
         job_end(j, TASK_RESULT_FATAL, "the container's name is in use by something else");
     else if (j->facts.phase == CONTAINER_ABSENT)
         job_end(j, TASK_RESULT_RETRY, "the engine says both that the name is in use and is not");
+    else if (j->log_limit > 0 && j->facts.log_unbounded)
+        create_again_with_limit(j);
     else
         job_end(j, TASK_RESULT_OK, "");
 }
@@ -168,7 +205,9 @@ static void created(void *ctx, const struct engine_response *r)
 
     if (!job_answered(j, r))
         return;
-    if (r->status == 409) {
+    if (r->status == 409)
+        j->log_limit = 0; /* that container may have run */
+    if (r->status == 409 || (r->status < 400 && j->log_limit > 0)) {
         job_sent(j,
                  container_inspect(j->ex->o.engine, j->plan.name, job_reply(j, name_inspected), &e),
                  &e);
@@ -191,6 +230,9 @@ void job_create_container(struct job *j)
 {
     struct err e = { 0 };
 
+    if (j->log_limit > 0 && *unbounded_run(j) != 0 &&
+        *unbounded_run(j) == j->ex->o.engine_state->run)
+        limit_log(j);
     job_notify(j, TASK_EV_CREATING);
     job_sent(
         j, container_create(j->ex->o.engine, j->plan.name, j->plan.body, job_reply(j, created), &e),
@@ -218,10 +260,13 @@ static void create_planned(struct job *j, const struct container_overlay *overla
     node.image_volumes = j->image.volumes;
     node.image_volume_count = j->image.volume_count;
     node.image_is_copy = j->entry->image_is_copy;
-    if (container_plan_make(j->entry->assignment, &node, &j->plan, &e) < 0)
+    if (container_plan_make(j->entry->assignment, &node, &j->plan, &e) < 0) {
         job_end(j, TASK_RESULT_FATAL, e.message);
-    else
-        job_check_mounts(j, create_files);
+        return;
+    }
+    if (container_takes_log_limit(j->entry->assignment))
+        j->log_limit = j->entry->assignment->log_limit;
+    job_check_mounts(j, create_files);
 }
 
 static void create_with_overlay(struct job *j)

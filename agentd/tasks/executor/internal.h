@@ -61,6 +61,8 @@ struct executor {
     struct engine_call *sweep_call;
     struct id sweep_cluster;
     bool sweep_again;
+    /* The engine's run that left a log unbounded: with its default driver, and with json-file. */
+    uint64_t unbounded_run[2];
 };
 
 struct job {
@@ -93,6 +95,7 @@ struct job {
     bool for_networks;         /* job_end() with RETRY: it waits for networks */
     Skep__Reason reason;       /* job_end(): why the engine refused the start */
     bool evicts;               /* job_end(): a volume or a file is missing, not by its fault */
+    uint64_t log_limit;        /* CREATE: one that the plan lacks and may need, or 0 */
     bool has_facts;
     struct container_facts facts;
     enum task_result result_after; /* what the operation came to; the facts are still asked for */

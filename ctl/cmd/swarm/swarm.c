@@ -503,6 +503,17 @@ static void print_encryption_range(struct ctl *c, const Skep__ClusterSpec *s)
     (void)fprintf(c->out, "'ctl network inspect' shows the ports of each.\n");
 }
 
+static int apply_log_limit(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
+{
+    const char *text = flags_string(c->flags, "log-limit");
+
+    if (strcmp(text, "none") == 0)
+        s->log_limit = -1;
+    else if (text_parse_bytes(text, &s->log_limit, NULL) < 0 || s->log_limit <= 0)
+        return err_set(e, ERR_INVALID, "--log-limit must be a size such as 250MB, or none");
+    return 0;
+}
+
 static int swarm_update(struct ctl *c)
 {
     Skep__AcmeBinding *binding = NULL;
@@ -531,6 +542,8 @@ static int swarm_update(struct ctl *c)
             rc = apply_cluster_flags(c, cluster->spec, &e);
         if (rc == 0)
             rc = apply_log_driver(c, cluster->spec, &e);
+        if (rc == 0 && flags_given(c->flags, "log-limit"))
+            rc = apply_log_limit(c, cluster->spec, &e);
         if (rc == 0)
             rc = apply_https_settings(c, cluster->spec, &e);
         if (rc == 0)
@@ -555,6 +568,9 @@ static int swarm_update(struct ctl *c)
         (void)fprintf(c->out, "%s updated.\n",
                       strcmp(c->cmd->name, "cluster update") == 0 ? "Cluster" : "Swarm");
         print_encryption_range(c, cluster->spec);
+        if (flags_given(c->flags, "log-limit"))
+            (void)fputs("Running containers get this setting when they are next replaced.\n",
+                        c->err);
         if (was_locked || !cluster->spec->autolock)
             return await_trusted_proxies(c);
         (void)fprintf(c->out, "\n");
@@ -672,6 +688,7 @@ static const struct flag update_flags[] = {
     BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
     LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
     STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none (\"\" for none)", NULL),
+    STR("log-limit", 0, "SIZE|none", NULL, "Size of a new container's log, unless its service or engine has a setting (250MB in new clusters)", "none"),
     LIST("log-opt", 0, NULL, "Options of the default logging driver (\"\" for none)", NULL),
     FLAG_MAX_SNAPSHOTS,
     BOOL("move-networks", 0, "Move encrypted networks to free ports in the range of --encryption-port; their traffic pauses for some seconds"),

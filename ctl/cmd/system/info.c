@@ -94,6 +94,8 @@ static void print_settings(FILE *out, const Skep__ClusterSpec *s, const Skep__Cl
         (void)fprintf(out, "   Fast Failover: false\n");
     (void)fprintf(out, "  CA Configuration:\n   Expiry Duration: %s\n",
                   text_format_duration(text, s->certificate_expiry));
+    if (s->log_limit > 0)
+        (void)fprintf(out, "  Log Limit: %s\n", text_format_bytes(text, s->log_limit));
     if (s->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         (void)fprintf(out, "  Volume Policy: %s\n", text_volume_policy(s->volume_policy));
     if (s->https != NULL)

@@ -103,6 +103,8 @@ static int change_spec(const struct control_env *env, const Skep__ClusterSpec *g
         cluster->spec->encrypt_networks |= old->encrypt_networks;
     if (given->encryption_port == 0) /* older clients and Docker's do not know it */
         cluster->spec->encryption_port = old->encryption_port;
+    if (given->log_limit == 0) /* likewise */
+        cluster->spec->log_limit = old->log_limit;
     if (given->floating == NULL) /* likewise */
         cluster->spec->floating = old->floating;
     if (given->healing == SKEP__CLUSTER_SPEC__HEALING__HEALING_UNSET) /* likewise */

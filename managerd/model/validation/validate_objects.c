@@ -17,6 +17,7 @@
 enum {
     POOLS_MAX = 64,
 };
+#define LOG_LIMIT_BYTES_MIN (1 << 20)
 #define CERTIFICATE_EXPIRY_NS_MIN (INT64_C(3600) * 1000000000)
 
 Skep__Annotations *validate_complete_annotations(Skep__Annotations *given, struct arena *a)
@@ -146,6 +147,9 @@ int control_validate_cluster(const Skep__ClusterSpec *in, struct arena *a,
                      spec->data_path_port);
     if (rc == 0)
         rc = check_encryption_port(spec->encryption_port, e);
+    if (rc == 0 && spec->log_limit != 0 && spec->log_limit != -1 &&
+        spec->log_limit < LOG_LIMIT_BYTES_MIN)
+        rc = err_set(e, ERR_INVALID, "log_limit: must be at least 1MB, or none");
     if (rc == 0 && spec->feature_level_max > LEVEL_NEWEST)
         rc = err_set(e, ERR_INVALID,
                      "feature_level_max: this version of managerd knows levels up to %d, not %u",

@@ -23,7 +23,7 @@
 
 /* The CA, the addresses, the encryption, the lock and the feature level belong to the new hosts,
  * and so do HTTPS settings that an operator has made there. */
-static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *former)
+static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *former, uint32_t level)
 {
     const Skep__ClusterSpec own = *spec;
 
@@ -40,6 +40,8 @@ static void take_settings(Skep__ClusterSpec *spec, const Skep__ClusterSpec *form
     spec->force_rotate = own.force_rotate;
     spec->n_external_cas = own.n_external_cas;
     spec->external_cas = own.external_cas;
+    if (former->log_limit == 0 || level < LEVEL_7)
+        spec->log_limit = own.log_limit;
     if (own.https != NULL && message_measure(&own.https->base).packed > 0)
         spec->https = own.https;
 }
@@ -118,7 +120,7 @@ static void import_cluster(struct import *im, const void *object)
         arena_array(im->arena, cluster->n_registry_logins + former->n_registry_logins + 1,
                     sizeof(Skep__RegistryLogin *));
 
-    take_settings(cluster->spec, former->spec);
+    take_settings(cluster->spec, former->spec, level_of_cluster(im->trial));
     if (takes_former_account(cluster, former))
         cluster->acme_account = former->acme_account;
     for (size_t i = 0; i < cluster->n_registry_logins; i++)

@@ -201,7 +201,9 @@ static void add_service(const struct assignments *an, const Skep__ServiceSpec *s
                         Skep__TaskAssignment *as)
 {
     const Skep__Service *service = store_service(an->env->store, as->task->service_id);
+    const Skep__Cluster *cluster = store_cluster(an->env->store);
 
+    as->log_limit = cluster != NULL ? (uint64_t)MAX(cluster->spec->log_limit, 0) : 0;
     as->in_update = service != NULL && service_is_updating(service);
     as->watches_ports = protected_service(an->env->store, spec) != NULL;
     as->spec = arena_dup(an->arena, with_log_driver(an, spec), sizeof(*spec));

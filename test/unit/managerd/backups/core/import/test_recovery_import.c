@@ -6,6 +6,17 @@
 
 FIXTURE(setup, teardown);
 
+TEST_LOOP(the_log_limit_comes_back_if_there_was_one, 0, 2)
+{
+    store_tx_raise(now->tx, LEVEL_7);
+    ck_assert_int_eq(fixture_apply(now, NULL, NULL), 0);
+    edit(&old, KIND(CLUSTER), "former", _i == 0 ? "spec.log_limit=0" : "spec.log_limit=3000000");
+    edit(now, KIND(CLUSTER), "present", "spec.log_limit=2000000");
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_int_eq(store_cluster(now->s)->spec->log_limit, _i == 0 ? 2000000 : 3000000);
+}
+
 TEST(settings_come_back_under_the_new_ca)
 {
     edit(&old, KIND(CLUSTER), "former",
