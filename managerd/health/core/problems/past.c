@@ -4,6 +4,7 @@
 
 #include "common/message.h"
 #include "common/model/node.h"
+#include "common/model/reason.h"
 #include "managerd/access/core/access.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/health/core/timeline/timeline.h"
@@ -21,13 +22,17 @@ static bool is_ordinary_wait(const struct scan *s, const Skep__Problem *p, const
 {
     const enum problem_code code = scan_code_of(p);
 
+    if (subject == NULL)
+        return false;
     if (code == PROBLEM_MIRROR_SYNCING) /* the first comparison follows the first copy */
         return ((const Skep__Mirror *)subject)->compared == NULL &&
                s->now_ns - object_meta(subject)->created_at < HOUR_NS;
     if (s->now_ns - p->started_at >= START_MAX_NS)
         return false;
-    if (code == PROBLEM_NODE_DISCONNECTED)
-        return node_has_state(subject, SKEP__NODE_STATE__NODE_UNKNOWN);
+    if (code == PROBLEM_NODE_DISCONNECTED) /* it joins */
+        return node_has_state(subject, SKEP__NODE_STATE__NODE_UNKNOWN) ||
+               (node_lacks_engine(subject) &&
+                p->started_at - object_meta(subject)->created_at < MINUTE_NS);
     return p->severity == SKEP__PROBLEM__SEVERITY__NOTICE && code != PROBLEM_RESTORE_RUNNING;
 }
 
@@ -87,6 +92,7 @@ void past_conclude(struct scan *s)
 
         if ((found != NULL && found->ended_at == 0) || past_latest(s, &what) != all.at[i])
             continue;
+        /* A node that is down counts as unchecked, but it is no longer merely disconnected. */
         if (what.ended_at == 0 && scan_code_of(&what) != PROBLEM_NODE_DISCONNECTED &&
             problem_is_unchecked(s->facts, &what))
             continue;

@@ -461,6 +461,15 @@ TEST(a_problem_starts_ends_returns_and_expires)
     expect(65, "", "");
 }
 
+TEST_LOOP(only_the_first_copy_of_a_mirror_is_an_ordinary_wait, 0, 2)
+{
+    build(&(struct row){
+        .mirror = _i == 0 ? "sides[1].state=STALE unsynced_bytes=1"
+                          : "sides[1].state=STALE unsynced_bytes=1 compared.started_at=1h" });
+    expect(0, "mirror-syncing:web", "");
+    ck_assert_uint_eq(timeline_all(facts.timeline, f.s, &f.arena).count, _i);
+}
+
 TEST(a_kill_is_recent_after_the_recovery_and_under_the_next_leader)
 {
     build(&(struct row){ .task = KILLED });

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/level.h"
+#include "common/model/reason.h"
 #include "managerd/health/core/problems/scan.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
@@ -270,12 +271,13 @@ TEST(an_escalation_keeps_its_time_and_its_words)
     ck_assert_str_eq(e->what->summary, "has an expired certificate");
 }
 
-TEST(a_joining_host_is_recorded_only_if_it_takes_long)
+TEST_LOOP(a_joining_host_is_recorded_only_if_it_takes_long, 0, 2)
 {
     Skep__Node *node = fixture_node(&f, "n", "w1");
 
     raise_level();
-    set(node, "status.state=NODE_UNKNOWN");
+    set(node, _i == 0 ? "status.state=NODE_UNKNOWN" : "status.state=NODE_DISCONNECTED");
+    node->status->reason = _i == 0 ? 0 : REASON(AWAITS_ENGINE);
     ck_assert_int_eq(fixture_add(&f, node), 0);
     check_problems(HOUR_S);
     expect(0, NULL);
