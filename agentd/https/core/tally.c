@@ -10,7 +10,8 @@ struct tally_route {
     struct tally_route *newer;
     uint64_t hash;
     char *service_id, *name, *path;
-    int64_t first_ns, failure_ns;
+    int64_t first_ns, last_ns, first_failure_ns, failure_ns;
+    uint64_t served_before, served_amid;
     struct traffic_counts counts;
 };
 
@@ -75,17 +76,22 @@ void tally_count(struct tally *t, const struct proxy_request *r)
     route->counts.stalled += finding == HABIT_STALLED;
     route->counts.unanswered += finding == HABIT_UNANSWERED;
     route->counts.stray += finding == HABIT_STRAY;
-    if (finding != HABIT_USUAL)
+    route->last_ns = r->time_ns;
+    if (finding != HABIT_USUAL || class == TRAFFIC_FAILED) {
+        if (route->failure_ns == 0) {
+            route->first_failure_ns = r->time_ns;
+            route->served_before = route->counts.served;
+        }
         route->failure_ns = r->time_ns;
+        route->served_amid = route->counts.served - route->served_before;
+    }
     route->counts.statuses[class]++;
     if (r->task_answered)
         traffic_count_latency(&route->counts, (uint64_t)r->answer_ms * 1000);
-    if (class == TRAFFIC_FAILED) {
+    if (class == TRAFFIC_FAILED)
         route->counts.failures[cause_of(r)]++;
-        route->failure_ns = r->time_ns;
-    } else if (r->task_answered) {
+    else if (r->task_answered)
         route->counts.served++;
-    }
 }
 
 static void remove_oldest(struct tally *t)
@@ -119,6 +125,10 @@ Skep__TrafficReportRequest *tally_take(struct tally *t, struct arena *a, int64_t
         m->route = arena_printf(a, "%s%s", route->name, route->path);
         m->age_ms = age_ms(route->first_ns, now_ns);
         m->failure_age_ms = age_ms(route->failure_ns, now_ns);
+        m->span_ms = age_ms(route->first_ns, route->last_ns) + 1;
+        m->failure_span_ms = age_ms(route->first_failure_ns, route->failure_ns);
+        m->served_before = route->served_before;
+        m->served_amid = route->served_amid;
         LIST_ADD(a, report->n_routes, report->routes, m);
         remove_oldest(t);
     }
