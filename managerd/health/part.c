@@ -11,6 +11,7 @@ static void deinit(struct calls *calls)
 
 static void answer(struct calls *calls)
 {
+    timeline_feed_run(calls);
     problem_calls_run(calls);
     notify_calls_run(calls);
 }
@@ -18,6 +19,8 @@ static void answer(struct calls *calls)
 static void on_event(struct calls *calls, const struct store_event *ev)
 {
     problems_on_event(&health_of(calls)->problems, ev);
+    if (health_of(calls)->sources.timeline != NULL)
+        sources_on_event(&health_of(calls)->sources, ev);
 }
 
 static void fill_info(struct calls *calls, struct arena *a, Skep__InfoResponse *info)

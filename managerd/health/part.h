@@ -6,6 +6,7 @@
 #include "managerd/consensus/part.h"
 #include "managerd/consensus/replica/replica.h"
 #include "managerd/health/core/problems/problems.h"
+#include "managerd/health/core/timeline/sources.h"
 
 /* What another manager has last told the leader. */
 struct manager_poll {
@@ -30,6 +31,8 @@ struct health_state {
     struct channel *channels;           /* one per receiver of messages */
     struct loop_timer notify_timer;
     uint64_t notify_store_ms; /* no receiver is stored before this time */
+    struct sources sources;
+    uint64_t look_ms, former_leader; /* of timeline_feed.c */
     struct needs needs;
     uint64_t needs_pause_ms; /* they are not listed again before this time */
 };
@@ -64,6 +67,8 @@ void problem_calls_run(struct calls *calls);
 void problem_calls_drop(struct calls *calls);
 /* Returns the problem that this manager has no leader, or NULL. */
 Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a);
+
+void timeline_feed_run(struct calls *calls);
 
 /* notify_calls.c */
 /* Shows the receivers' outboxes the leader's list, which was just made from these facts. */

@@ -148,6 +148,7 @@ void problem_calls_drop(struct calls *calls)
 {
     loop_timer_cancel(calls->loop, &health_of(calls)->problems_timer);
     problems_deinit(&health_of(calls)->problems);
+    sources_deinit(&health_of(calls)->sources);
     health_of(calls)->awaited_index = 0;
 }
 

@@ -76,7 +76,7 @@ bool scan_is_open(const struct scan *s, enum problem_code code)
 }
 
 /* A text that begins with a path or the like keeps its first letter. */
-static char *sentence_of(struct arena *a, char *text)
+char *scan_sentence(struct arena *a, char *text)
 {
     size_t word = strspn(text, "abcdefghijklmnopqrstuvwxyz");
 
@@ -106,7 +106,7 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
     p->id = (char *)s->id;
     p->name = (char *)s->name;
     p->summary = (char *)summary;
-    p->detail = sentence_of(s->arena, detail);
+    p->detail = scan_sentence(s->arena, detail);
     if (scan_find(s, p) == NULL)
         map_add(&s->findings, hash_of(p), f);
     return p;

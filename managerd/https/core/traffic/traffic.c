@@ -314,6 +314,8 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
         const struct traffic_counts c = traffic_counts_unpack(m);
         struct outcomes o = outcomes_of(service, &c, m->failure_age_ms, now_ms);
 
+        if (t->observer != NULL)
+            t->observer(t->observer_ctx, m);
         if (is_judged(s, m->service_id))
             least_ms = PAUSE_MS_JUDGED;
         if (r->traffic == NULL)

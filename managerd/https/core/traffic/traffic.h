@@ -43,7 +43,9 @@ struct service_traffic {
 
 struct traffic { /* zero-initialise */
     struct map services, reporters;
-    uint64_t since_ms; /* when it was first given the time */
+    uint64_t since_ms;                                       /* when it was first given the time */
+    void (*observer)(void *ctx, const Skep__RouteCounts *m); /* sees what is counted; optional */
+    void *observer_ctx;
 };
 
 /* Leaves t as new. */
