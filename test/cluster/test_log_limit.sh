@@ -49,6 +49,7 @@ check "its level rises" ctl cluster update --feature-level auto
 eventually 30 "it gets advice" advises '--log-limit 250MB'
 check "and is healthy" status
 check "a viewer" lab exec m1 env -C /run ctl user create vic --role viewer
+# shellcheck disable=SC2016
 says_not "gets none" 'fill a disk' lab exec m1 sh -c 'SKEP_CREDENTIAL=$(cat /run/vic/credential) ctl status 2>&1'
 for bad in 0 -1 5 much ''; do refuses "'$bad' is no limit" 'must be' ctl cluster update --log-limit="$bad"; done
 check "the advice is declined" ctl cluster update --log-limit none
@@ -59,6 +60,7 @@ check "changes another setting" lab exec m1 docker -H unix:///run/skep/docker.so
 says "which keeps the limit" 'Log Limit: 1MiB' ctl info
 check "the running container is said to lack it" advises 'next replaced'
 
+# shellcheck disable=SC2016
 check "a talker" ctl service create -d --no-resolve-image --init --name talker busybox sh -c \
     'echo 0; until [ -e /go ]; do sleep 1; done; for i in $(seq 0 19); do seq $((i * 1000 + 1)) $((i * 1000 + 1000)); sleep 0.5; done; sleep 999'
 eventually 30 "it has the limit" has_log talker 'json-file map[labels:a max-file:5 max-size:209715]'
