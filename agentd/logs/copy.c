@@ -184,7 +184,7 @@ static int copy_lines(struct run *r, struct buf *answer)
 
     if (r->seen >= TAIL_LINES && r->oldest_ns > r->span.first_ns)
         mark(r, PIECE_LOST, r->oldest_ns - 1);
-    /* The engine stops where a power cut has damaged its file. A shorter tail begins after that. */
+    /* An engine may stop where a power cut has damaged its file. A shorter tail begins later. */
     while ((status == 200 || r->demux.stream == 3) && r->newest_ns < end_ns && r->tail > 1) {
         r->span.first_ns = MAX(r->span.first_ns, r->newest_ns + 1);
         r->tail = r->tail * 2 / 3;

@@ -135,7 +135,7 @@ static void load(struct log_shelf *s)
     CLEANUP_DIR DIR *dir = opendir(s->folder);
 
     s->loaded = dir != NULL || errno == ENOENT;
-    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
+    for (const struct dirent *d; dir != NULL && (d = folder_next(dir)) != NULL;) {
         CLEANUP_CLOSE int fd = openat(dirfd(dir), d->d_name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
         uint8_t head[PIECE_HEAD_BYTES_MAX];
         struct piece p = { 0 };

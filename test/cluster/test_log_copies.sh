@@ -42,6 +42,6 @@ eventually 20 "the largest log loses its start" lacks '^1$' lines rotated
 same "but not its end" 200000 "$(lines rotated | tail -n 1)"
 same "and a small one stays" "1 2 3" "$(lines orphan | xargs)"
 lab exec w1 rm $kept/filler
-check "the host leaves" lab exec w1 ctl cluster leave
+check "the host leaves" lab exec w1 ctl swarm leave
 eventually 20 "its logs are deleted" no_output lab exec w1 ls $kept
 finish
