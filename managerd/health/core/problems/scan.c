@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/hash.h"
-#include "common/utf8.h"
+#include "managerd/health/core/timeline/sources.h"
 
 #define ROW(constant, name, kind, severity) { name, kind, SKEP__PROBLEM__SEVERITY__##severity },
 static const struct {
@@ -75,18 +75,6 @@ bool scan_is_open(const struct scan *s, enum problem_code code)
     return scan_open(s, code, s->id) != NULL;
 }
 
-/* A text that begins with a path or the like keeps its first letter. */
-char *scan_sentence(struct arena *a, char *text)
-{
-    size_t word = strspn(text, "abcdefghijklmnopqrstuvwxyz");
-
-    utf8_trim(text);
-    if (word > 0 && text[word] == ' ')
-        text[0] = (char)(text[0] - 'a' + 'A');
-    return arena_printf(a, "%s%s", text,
-                        text[0] == '\0' || text[strlen(text) - 1] == '.' ? "" : ".");
-}
-
 Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *summary,
                            const char *detail_format, ...)
 {
@@ -106,7 +94,7 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
     p->id = (char *)s->id;
     p->name = (char *)s->name;
     p->summary = (char *)summary;
-    p->detail = scan_sentence(s->arena, detail);
+    p->detail = problem_sentence(s->arena, detail);
     if (scan_find(s, p) == NULL)
         map_add(&s->findings, hash_of(p), f);
     return p;

@@ -40,7 +40,6 @@ struct few {
 void few_add(struct few *few, const char *name);
 const char *few_text(struct arena *a, const struct few *few);
 
-char *scan_sentence(struct arena *a, char *text);
 void scan_subject(struct scan *s, const ProtobufCMessage *object);
 /* Reports a problem of the subject, unless it already has one with this code. The caller may set
  * the result's severity and times. The detail is made a sentence. */

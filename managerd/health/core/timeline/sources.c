@@ -5,7 +5,7 @@
 
 #include "common/hash.h"
 #include "common/model/compose_rules.h"
-#include "managerd/health/core/problems/scan.h"
+#include "common/utf8.h"
 
 enum { SERVICES_MAX = 8, CLUSTER_NEW_S = 10 };
 
@@ -67,9 +67,21 @@ void source_put(struct sources *s, Skep__TimelineEntry *e)
         timeline_put(s->timeline, s->store, e);
 }
 
+/* A text that begins with a path or the like keeps its first letter. */
+char *problem_sentence(struct arena *a, char *text)
+{
+    size_t word = strspn(text, "abcdefghijklmnopqrstuvwxyz");
+
+    utf8_trim(text);
+    if (word > 0 && text[word] == ' ')
+        text[0] = (char)(text[0] - 'a' + 'A');
+    return arena_printf(a, "%s%s", text,
+                        text[0] == '\0' || text[strlen(text) - 1] == '.' ? "" : ".");
+}
+
 char *source_sentence(struct sources *s, const char *clause)
 {
-    return scan_sentence(&s->arena, arena_strdup(&s->arena, clause));
+    return problem_sentence(&s->arena, arena_strdup(&s->arena, clause));
 }
 
 static bool has_id(const void *value, const void *key)

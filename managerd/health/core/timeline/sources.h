@@ -27,6 +27,8 @@ void sources_on_requests(struct sources *s, const Skep__RouteCounts *m, int64_t 
 /* Call these two about once a second. */
 void sources_find_kills(struct sources *s, const struct core_env *env);
 void sources_put_requests(struct sources *s, int64_t now_ns);
+/* Makes a clause the detail of a problem or an entry. It changes `text`. */
+char *problem_sentence(struct arena *a, char *text);
 
 /* ---- for this folder ---- */
 
