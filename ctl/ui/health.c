@@ -6,6 +6,7 @@
 #include "common/text.h"
 #include "ctl/client/role.h"
 #include "ctl/ops/problems.h"
+#include "ctl/ops/timeline.h"
 #include "ctl/ui/text.h"
 
 /* The lock is held during the call, so that pages which ask meanwhile get its result. */
@@ -16,11 +17,6 @@ static struct {
     int rc;
     struct err e;
 } last;
-
-static json_t *milliseconds(int64_t ns)
-{
-    return json_integer(ns / TEXT_NS_PER_MS);
-}
 
 static void add_node(const Skep__NodeHealth *n, json_t *usage, json_t *paths)
 {
@@ -47,10 +43,10 @@ static json_t *health_json(const Skep__ClusterHealthResponse *h)
         add_node(h->nodes[i], usage, paths);
     for (size_t i = 0; i < h->n_standbys; i++)
         (void)json_object_set_new(standbys, h->standbys[i]->volume_id,
-                                  milliseconds(h->standbys[i]->interval));
+                                  ui_time(h->standbys[i]->interval));
     return json_pack("{sososososo}", "usage", usage, "paths", paths, "standbyIntervals", standbys,
-                     "rootExpiresAt", milliseconds(h->root_ca_expires_at), "backedUpAt",
-                     h->backup != NULL ? milliseconds(h->backup->taken_at) : json_null());
+                     "rootExpiresAt", ui_time(h->root_ca_expires_at), "backedUpAt",
+                     h->backup != NULL ? ui_time(h->backup->taken_at) : json_null());
 }
 
 static void ask(struct context *c)
@@ -103,5 +99,22 @@ int ui_problems(struct api_request *r, struct api_answer *a, struct err *e)
     const char *role = role_limited(r->c->client);
 
     (void)json_object_set_new(answer, "Role", json_string(role != NULL ? role : "admin"));
+    return api_answer_json(a, 200, answer);
+}
+
+int ui_timeline(struct api_request *r, struct api_answer *a, struct err *e)
+{
+    Skep__TimelineListRequest request = SKEP__TIMELINE_LIST_REQUEST__INIT;
+    const Skep__TimelineListResponse *list = NULL;
+
+    request.since = r->c->now_ns - TEXT_NS_PER_S * 24 * 3600;
+    request.traffic = true;
+    int rc = timeline_get(r->c, &request, &list, e);
+
+    if (rc < 0)
+        return rc;
+    json_t *answer = timeline_json(r->c->arena, list);
+
+    (void)json_object_set_new(answer, "Now", ui_time(list->now));
     return api_answer_json(a, 200, answer);
 }

@@ -1,9 +1,13 @@
 #include "ctl/ui/log_batch.h"
 
+#include <inttypes.h>
+#include <string.h>
+
 #include "common/text.h"
 #include "common/utf8.h"
 #include "ctl/client/log_reader.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ui/text.h"
 
 enum { WARNING_CHARS = 300, COLOR_BYTES_MAX = 64 };
 
@@ -37,6 +41,15 @@ const char *log_line_text(struct arena *a, const uint8_t *data, size_t size)
                        : arena_strdup(a, text);
 }
 
+static json_t *origin_json(struct arena *a, const Skep__LogOrigin *o)
+{
+    if (o == NULL)
+        return NULL;
+    const char *name = o->short_name[0] != '\0' ? o->short_name : o->service_name;
+
+    return ui_text(o->slot != 0 ? arena_printf(a, "%s.%" PRIu64, name, o->slot) : name);
+}
+
 json_t *log_batch_json(const Skep__LogsReadResponse *answer)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
@@ -48,15 +61,22 @@ json_t *log_batch_json(const Skep__LogsReadResponse *answer)
         const Skep__LogMessage *m = answer->messages[i];
 
         (void)json_array_append_new(
-            lines, json_pack("{sfsssbss}", "time", (double)m->timestamp / (double)TEXT_NS_PER_MS,
-                             "task", m->task_id, "stderr", m->is_stderr, "text",
-                             log_line_text(&arena, m->data.data, m->data.len)));
+            lines,
+            json_pack("{sfssssso*sbss}", "time", (double)m->timestamp / (double)TEXT_NS_PER_MS,
+                      "task", m->task_id, "node", m->node_id, "origin",
+                      origin_json(&arena, m->origin), "stderr", m->is_stderr, "text",
+                      log_line_text(&arena, m->data.data, m->data.len)));
     }
     for (size_t i = 0; i < answer->n_warnings && i < LOG_BATCH_WARNINGS_MAX; i++) {
         if (log_warning_is_loss(answer->warnings[i]))
             (void)json_array_append_new(warnings, json_string(redact_printable(
                                                       &arena, answer->warnings[i], WARNING_CHARS)));
     }
-    return json_pack("{sosIso}", "lines", lines, "skipped", (json_int_t)skipped, "warnings",
-                     warnings);
+    for (size_t i = 0; i < answer->n_notes && i < LOG_BATCH_WARNINGS_MAX; i++) {
+        /* The page drops older lines, so only it knows where the shown ones begin. */
+        if (strstr(answer->notes[i], "This log begins") == NULL)
+            (void)json_array_append_new(warnings, ui_text(answer->notes[i]));
+    }
+    return json_pack("{sosIsosb}", "lines", lines, "skipped", (json_int_t)skipped, "warnings",
+                     warnings, "done", answer->done);
 }

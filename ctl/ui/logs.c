@@ -21,6 +21,8 @@ struct logs {
     struct api_stream stream;
     struct client *client;
     Skep__LogsOpenRequest open;
+    Skep__KeptLogSelector kept;
+    char *name; /* that `kept` selects */
     struct log_reader *reader;
     struct buf pending;
     size_t sent;
@@ -51,7 +53,7 @@ static bool read_batch(struct logs *l)
     CLEANUP_ARENA struct arena arena = { 0 };
     const Skep__LogsReadResponse *answer = NULL;
     struct err e = { 0 };
-    int rc = client_sleep(l->client, READ_PAUSE_MS, &e);
+    int rc = l->open.follow ? client_sleep(l->client, READ_PAUSE_MS, &e) : 0;
 
     if (rc == 0)
         rc = log_reader_next(l->reader, &answer, &e);
@@ -107,6 +109,7 @@ static int read_options(const struct api_request *r, Skep__LogsOpenRequest *open
                        TAIL_MAX);
     skep__logs_open_request__init(open);
     open->follow = true;
+    open->contains = arena_strdup(r->c->arena, api_param(r, "search"));
     open->tail = (int64_t)tail;
     open->n_service_ids = services.count;
     open->service_ids = services.items;
@@ -115,14 +118,52 @@ static int read_options(const struct api_request *r, Skep__LogsOpenRequest *open
     return 0;
 }
 
+static int read_time(const struct api_request *r, const char *name, int64_t *ret_ns, struct err *e)
+{
+    const char *text = api_param(r, name);
+    uint64_t ms = 0;
+
+    if (text[0] != '\0' && (text_parse_u64(text, &ms, NULL) < 0 || ms > INT64_MAX / TEXT_NS_PER_MS))
+        return err_set(e, ERR_INVALID, "invalid parameter %s: give a time from 1970 to 2261", name);
+    *ret_ns = (int64_t)ms * TEXT_NS_PER_MS;
+    return 0;
+}
+
+static int read_range(const struct api_request *r, struct logs *l, struct err *e)
+{
+    bool of_stack = api_param(r, "stack")[0] != '\0';
+    int rc = read_time(r, "since", &l->open.since, e);
+
+    if (rc == 0)
+        rc = read_time(r, "until", &l->open.until, e);
+    if (rc < 0)
+        return rc;
+    if (l->open.until != 0 && l->open.until < l->open.since)
+        return err_set(e, ERR_INVALID, "the range ends before it begins; choose a later end");
+    l->name = arena_strdup(r->c->arena, api_param(r, of_stack ? "stack" : "service"));
+    skep__kept_log_selector__init(&l->kept);
+    l->kept.stacks = l->kept.service_names = &l->name;
+    l->kept.n_stacks = of_stack;
+    l->kept.n_service_names = !of_stack;
+    l->kept.task_ids = l->open.task_ids;
+    l->kept.n_task_ids = l->open.n_task_ids;
+    l->open.kept = &l->kept;
+    l->open.follow = false;
+    l->open.tail = LOG_BATCH_LINES_MAX + 1; /* the extra line shows that there are more */
+    return 0;
+}
+
 int ui_logs(struct api_request *r, struct api_answer *a, struct err *e)
 {
     struct logs *l = xcalloc(1, sizeof(*l));
-    const struct log_reader_options o = {
+    struct log_reader_options o = {
         .client = r->c->client, .request = &l->open, .now_ns = r->c->now_ns, .wait_ms = READ_WAIT_MS
     };
     int rc = read_options(r, &l->open, e);
 
+    if (rc == 0 && api_param(r, "since")[0] != '\0')
+        rc = read_range(r, l, e);
+    o.sorted = rc == 0 && (!l->open.follow || l->open.contains[0] != '\0');
     l->stream = (struct api_stream){ .read = read_stream, .free = free_stream };
     l->client = r->c->client;
     buf_init(&l->pending, EVENT_BYTES_MAX);

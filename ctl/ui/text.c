@@ -1,6 +1,12 @@
 #include "ctl/ui/text.h"
 
+#include "common/text.h"
 #include "common/utf8.h"
+
+json_t *ui_time(int64_t ns)
+{
+    return json_integer(ns / TEXT_NS_PER_MS);
+}
 
 json_t *ui_text(const char *text)
 {

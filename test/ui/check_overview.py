@@ -18,7 +18,7 @@ const [snapshot, change, name, params, selectors, done] = arguments;
 const modules = ['/state.js', '/health.js', '/problems.js', `/views/${name}.js`].map(path => import(path));
 Promise.all(modules).then(([{applySnapshot, applyChange}, {setHealth}, {report}, {mount}]) => {
   setHealth(snapshot.health ?? {});
-  Object.assign(report, {Healthy: true, Frozen: false, Problems: [], Recent: [], at: Date.now()}, snapshot.report);
+  Object.assign(report, {Healthy: true, Frozen: false, Problems: [], at: Date.now()}, snapshot.report);
   const root = document.createElement('div');
   applySnapshot(snapshot);
   const view = mount(root, params);

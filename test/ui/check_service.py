@@ -49,6 +49,7 @@ def check_logs(browser: Browser) -> None:
 
     browser.go("#/stacks/page/logs")
     browser.find(".logs input").send_keys("marked")
+    browser.find("#log mark")
     browser.wait("lines of each task", lambda: set(browser.text("#log .source").split()) == {"app.1", "app.2"})
     assert "tick" not in browser.text("#log"), "the filter lets other lines pass"
 

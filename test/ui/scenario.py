@@ -99,7 +99,7 @@ class Scenario:
         assert REVERSE not in self.browser.js("return document.documentElement.outerHTML"), "a direction mark acts"
 
     def problems(self) -> None:
-        """a failed task is a problem, then a recent one, and an event; a host shows its disk"""
+        """a failed task is a problem, then part of the timeline, and an event; a host shows its disk"""
         self.load(self.read_only)
         self.browser.wait_text("iB", ".resources > :last-child")
         create("crash", "--restart-condition", "none", IMAGE, "false")
@@ -108,7 +108,7 @@ class Scenario:
         self.browser.wait_text("Failed", ".events .badge.bad")
         ctl("service", "rm", "crash")
         self.browser.go("#/")
-        self.browser.wait_text("Service crash", ".problem.idle")
+        self.browser.wait_text("Logs of crash", "#timeline")
 
     def settings(self) -> None:
         """a service's page has its settings, without the values of variables and without passwords"""

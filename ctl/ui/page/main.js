@@ -82,7 +82,7 @@ function matchRoute(pattern, parts) {
 
 function findRoute() {
   try {
-    const parts = location.hash.slice(1).split('/').filter(Boolean).map(decodeURIComponent);
+    const parts = location.hash.slice(1).replace(/\?.*/, '').split('/').filter(Boolean).map(decodeURIComponent);
     for (const [pattern, section, loader] of ROUTES) {
       const params = matchRoute(pattern, parts);
       if (params) return { section, loader, params };

@@ -4,15 +4,15 @@ import { errorText, getJson } from './api.js';
 import { capitalize } from './format.js';
 
 /** @typedef {{Code: string, Severity: 'notice' | 'warning' | 'critical', Kind: string, ID: string, Name: string,
- *   Summary: string, Detail: string, EndedAt: string | null}} Problem */
+ *   Summary: string, Detail: string}} Problem */
 /** A tone, the end of a sentence that begins with the subject, and the reason. @typedef {[import('./widgets.js').Tone, string, string]} Finding */
 
 export const TONES = /** @type {const} */ ({ notice: 'busy', warning: 'warn', critical: 'bad' });
 const STALE_MS = 20000;
 
-/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Recent: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number,
+/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number,
  *   FloatingAddresses: {Address: string, Node: string, State: 'held' | 'moving' | 'unheld'}[]}} */
-export const report = { Healthy: false, Frozen: false, Problems: [], Recent: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0, FloatingAddresses: [] };
+export const report = { Healthy: false, Frozen: false, Problems: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0, FloatingAddresses: [] };
 
 export async function loadProblems() {
   try {

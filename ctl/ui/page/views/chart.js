@@ -32,14 +32,14 @@ function ageLabel(age) {
 
 /**
  * Returns the axes and the drawing area, as children of an element with the class "chart".
- * @param {{label: string, span: number, top: number, text: (value: number) => string}} axes
+ * @param {{label: string, span: number, top: number, text: (value: number) => string, ticks?: string[]}} axes
  * @param {...import('../dom.js').Child} drawing
  */
-export function plot({ label, span, top, text }, ...drawing) {
+export function plot({ label, span, top, text, ticks = [ageLabel(span), ageLabel(span / 2), 'now'] }, ...drawing) {
   return [
     h('div', { class: 'y-axis', 'aria-hidden': 'true' }, [top, top / 2, 0].map((value) => h('span', null, value ? text(value) : '0'))),
     svg('svg', { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': label },
       svg('path', { class: 'grid', d: 'M0 0H100M0 50H100M0 100H100' }), ...drawing),
-    h('div', { class: 'x-axis', 'aria-hidden': 'true' }, [ageLabel(span), ageLabel(span / 2), 'now'].map((age) => h('span', null, age))),
+    h('div', { class: 'x-axis', 'aria-hidden': 'true' }, ticks.map((tick) => h('span', null, tick))),
   ];
 }

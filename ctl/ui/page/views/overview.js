@@ -1,7 +1,7 @@
 // The overview: whether everything is well, the cluster's totals, and the hosts with their tasks.
 
 import { h, patch } from '../dom.js';
-import { ago, capitalize, compareNames, number, plural } from '../format.js';
+import { capitalize, compareNames, number, plural } from '../format.js';
 import { health } from '../health.js';
 import { TONES, absent, isStale, report } from '../problems.js';
 import { state } from '../state.js';
@@ -13,6 +13,7 @@ import { badge, empty, href, icon, listControls, matches, pageHead, showMore } f
 import {
   RESOURCE_NOTE, currentTasks, describeTasks, resourceStats, resources, roleTag, stat, tile,
 } from './host-parts.js';
+import { timelinePanel } from './timeline.js';
 
 /** @typedef {import('../types.js').Node} Node */
 /** @typedef {import('../types.js').Task} Task */
@@ -71,15 +72,14 @@ function activityList() {
 }
 
 /** @param {import('../problems.js').Problem} problem */
-function problemRow({ Code, Severity, Kind, ID, Name: name, Summary, Detail: reason, EndedAt }) {
-  const tone = EndedAt ? 'idle' : TONES[Severity];
+function problemRow({ Code, Severity, Kind, ID, Name: name, Summary, Detail: reason }) {
+  const tone = TONES[Severity];
   const kind = Kind === 'node' ? 'Host' : capitalize(Kind);
-  const what = EndedAt ? `${Summary} (ended ${ago(EndedAt)})` : Summary;
   const path = { node: ['hosts', ID], service: ['services', ID], volume: ['volumes'], mirror: ['volumes'], network: ['networks'] }[Kind] ?? [];
   const link = Code === 'path-failing' ? href('networks') : href(...path);
-  return h('li', { key: `${Code} ${ID} ${EndedAt}` },
+  return h('li', { key: `${Code} ${ID}` },
     h('a', { class: `problem ${tone}`, href: link }, icon(tone),
-      h('span', null, `${kind} `, h('strong', null, name), ` ${what}`),
+      h('span', null, `${kind} `, h('strong', null, name), ` ${Summary}`),
       h('span', { class: 'reason muted', title: reason }, reason)));
 }
 
@@ -211,6 +211,7 @@ export function mount(root) {
   const summary = h('div', { class: 'column' });
   const hosts = h('section', { class: 'column hosts-section' });
   const list = listControls(HOSTS_AT_ONCE, drawHosts);
+  const timeline = timelinePanel(null, update);
   let problemLimit = PROBLEMS_AT_FIRST;
 
   function moreProblems() {
@@ -229,12 +230,10 @@ export function mount(root) {
     patch(summary,
       pageHead('Overview', { subtitle: state.cluster && `Cluster ${state.cluster.name} · ${state.cluster.id}` }),
       healthCard(statuses.filter(({ tone }) => tone === 'busy').length, problemLimit, moreProblems),
-      report.Recent.length > 0 && h('section', { key: 'recent', class: 'card' }, h('h2', { class: 'card-head' }, 'Recently'),
-        h('ul', { class: 'problems' }, report.Recent.slice(0, problemLimit).map(problemRow)), showMore(problemLimit, report.Recent.length, moreProblems)),
-      totals(nodes));
+      totals(nodes), timeline.draw());
     drawHosts();
   }
 
   root.replaceChildren(summary, hosts);
-  return { update, close() {} };
+  return { update, close: timeline.close };
 }

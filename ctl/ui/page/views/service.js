@@ -71,7 +71,7 @@ function details(service, build) {
 /** @param {HTMLElement} root @param {string} id @param {string} tab @param {string} task */
 function mountService(root, id, tab, task) {
   const services = () => [state.services.get(id) ?? []].flat();
-  const panel = tab === 'logs' ? logsPanel(services, task) : tab === 'history' ? historyPanel('services', id, services) : null;
+  const panel = tab === 'logs' ? logsPanel(services, task, { service: services()[0]?.name ?? '' }) : tab === 'history' ? historyPanel('services', id, services) : null;
   // The other tabs sample too, so that the charts have no gap when the user comes back.
   const usage = usagePanel(services, () => { if (!panel) update(); });
   const why = whyPanel(id, update);
@@ -112,29 +112,39 @@ function mountService(root, id, tab, task) {
   };
 }
 
+/** The view of what does not exist, whose logs may remain. @param {HTMLElement} root @param {'service' | 'stack'} kind @param {string} name @param {string} tab */
+export function mountAbsent(root, kind, name, tab) {
+  const logs = tab === 'logs' ? logsPanel(() => [], '', { [kind]: name }) : null;
+  return {
+    update() {
+      const title = absent(`There is no such ${kind}`, kind === 'stack' ? 'You have no such stack' : 'Your stacks have no such service');
+      const cause = absent('It may have been removed. ', 'It may have been removed, or you may not see it. ');
+      patch(root, pageHead(logs ? name : `${capitalize(kind)} not found`, { crumbs: [['Services', href('services')]], subtitle: logs && `${title}. ${cause}` }),
+        logs?.element ?? h('div', { class: 'card' }, empty(title, [cause, h('a', { href: href(`${kind}s`, name, 'logs') }, 'Look for kept logs under this name')])));
+      logs?.update();
+    },
+    close: () => logs?.close(),
+  };
+}
+
 /**
  * The address may hold a name, whose service can be created or replaced while the page is open.
  * @param {HTMLElement} root @param {{id: string, tab?: string, task?: string}} params
  */
 export function mount(root, { id: ref, tab = '', task = '' }) {
-  let id = '';
+  let [id, name] = ['', ref];
   /** @type {ReturnType<typeof mountService> | null} */
   let view = null;
   return {
     update() {
       const found = (state.services.get(ref) ?? [...state.services.values()].find((service) => service.name === ref))?.id ?? '';
-      if (found !== id) {
-        id = found;
+      if (found !== id || !view) {
+        [id, name] = [found, state.services.get(found)?.name ?? name];
         view?.close();
         root.replaceChildren();
-        view = id ? mountService(root, id, tab, task) : null;
+        view = id ? mountService(root, id, tab, task) : mountAbsent(root, 'service', name, tab);
       }
-      if (view) {
-        view.update();
-        return;
-      }
-      patch(root, pageHead('Service not found', { crumbs: [['Services', href('services')]] }),
-        h('div', { class: 'card' }, empty(absent('There is no such service', 'Your stacks have no such service'), absent('It may have been removed.', 'It may have been removed, or you may not see it.'))));
+      view.update();
     },
     close: () => view?.close(),
   };

@@ -3,14 +3,15 @@
 import { stackActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
-import { absent } from '../problems.js';
 import { state } from '../state.js';
 import { SEVERITY, finishedReplicas, serviceReason, serviceStatus } from '../status.js';
-import { badge, card, empty, href, pageHead, showMore, table } from '../widgets.js';
+import { badge, card, href, pageHead, showMore, table } from '../widgets.js';
 import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
-import { detailTabs, ports, replicas } from './service.js';
+import { safeguardsPanel } from './safeguards.js';
+import { detailTabs, mountAbsent, ports, replicas } from './service.js';
 import { nameInStack, taskTable, updateCard } from './tasks.js';
+import { timelinePanel } from './timeline.js';
 import { usagePanel } from './usage.js';
 
 /** @typedef {import('../types.js').Service} Service */
@@ -46,11 +47,15 @@ export function mount(root, { name, tab = '' }) {
   let members = [];
   let limit = 50;
   const services = () => members;
-  const newPanel = () => (tab === 'logs' ? logsPanel(services, '') : tab === 'history' ? historyPanel('stacks', name, services) : null);
+  const newPanel = () => (tab === 'logs' ? logsPanel(services, '', { stack: name }) : tab === 'history' ? historyPanel('stacks', name, services) : null);
   /** @type {ReturnType<typeof newPanel>} */
   let panel = null;
   const usage = usagePanel(services, () => { if (!panel) update(); });
   const tasks = taskTable(usage, update);
+  const timeline = timelinePanel(name, update);
+  const safeguards = safeguardsPanel(name, update);
+  /** @type {ReturnType<typeof mountAbsent> | null} */
+  let absent = null;
 
   function overview() {
     return [
@@ -58,6 +63,8 @@ export function mount(root, { name, tab = '' }) {
         card('Services', table(['Service', 'State', 'Replicas', 'Image', 'Ports'], members.slice(0, limit).map(serviceRow)),
           showMore(limit, members.length, () => { limit *= 2; update(); }))),
       ...members.map((service) => updateCard(service, true)).filter(Boolean).slice(0, UPDATES_MAX),
+      timeline.draw(),
+      safeguards.draw(members),
       usage.draw(),
       tasks(members),
     ];
@@ -72,10 +79,12 @@ export function mount(root, { name, tab = '' }) {
     if (!worst) {
       panel?.close();
       panel = null;
-      patch(root, pageHead('Stack not found', { crumbs }),
-        h('div', { class: 'card' }, empty(absent('There is no such stack', 'You have no such stack'), absent('It may have been removed.', 'It may have been removed, or you may not see it.'))));
+      absent ??= mountAbsent(root, 'stack', name, tab);
+      absent.update();
       return;
     }
+    absent?.close();
+    absent = null;
     panel ??= newPanel();
     const partly = worst.text === 'Failed' && members.some((service) => service.running > 0);
     const badges = partly ? badge('warn', 'Degraded') : badge(worst.tone, worst.text);
@@ -87,8 +96,7 @@ export function mount(root, { name, tab = '' }) {
   return {
     update,
     close() {
-      panel?.close();
-      usage.close();
+      for (const part of [panel, usage, timeline, safeguards, absent]) part?.close();
     },
   };
 }
