@@ -32,10 +32,10 @@ between=$(date +%s.%N)
 up bad m1 >/dev/null 2>&1
 eventually 60 "a bad one crashes on another host" crashed
 check "the correction" up third w1
-eventually 30 "without a time, only its container is left" shows third logs
+eventually 30 "without a time, the crashed containers are gone" shows 'first third' logs
 says "and a remark names --since" 'begins at 20.*--since' logs
 check "a time brings all versions in order" shows 'first bad third' logs --since 1h
-check "--tail counts the kept logs together" shows 'bad third' logs --since 1h --tail 1
+same "--tail counts the kept logs together" 'first bad third' "$(logs --since 1h --tail 1 | xargs)"
 check "and ends at --until" shows first ctl service logs --raw --until "$between" --tail 1 shop_web
 
 # shellcheck disable=SC2016 # the container's shell counts
