@@ -1,7 +1,5 @@
 #include "managerd/health/part.h"
 
-#include "managerd/health/core/timeline/timeline.h"
-
 static void deinit(struct calls *calls)
 {
     problem_calls_drop(calls);

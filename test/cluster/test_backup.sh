@@ -33,6 +33,7 @@ check "the manager starts" lab start m1 managerd
 same "the CA is the same" "$root" "$(m1 cat /var/lib/skep/identity/ca.pem)"
 eventually 20 "it leads" has_leader
 says "it knows the service" "steady" ctl service ls
+says "the timeline names its gap" "between a backup .* and its restore" m1 sh -c 'ctl status --since 1h || true'
 eventually 40 "the worker finds it" only_on steady w1 4
 prints_nothing "no container of the worker was touched" lost "$before" w1
 check "scale" ctl service scale --detach steady=7

@@ -14,6 +14,7 @@
 #include "common/flags.h"
 #include "common/folder.h"
 #include "common/identity/identity.h"
+#include "common/message.h"
 #include "common/prng.h"
 #include "common/random.h"
 #include "common/state_file/backup_file.h"
@@ -24,6 +25,7 @@
 #include "managerd/host/local/state.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/floating.h"
+#include "managerd/store/each.h"
 
 /* clang-format off */
 static const struct flag table[] = {
@@ -131,6 +133,32 @@ static int load(struct restore *r, struct err *e)
     return 0;
 }
 
+/* Nothing is known of the time since the backup. An entry says so, and no problem spans it. */
+static void interrupt_timeline(const struct restore *r, struct store_tx *tx)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__TimelineEntry *e = MESSAGE_NEW(&a, timeline_entry);
+
+    e->id = (char *)r->node.s;
+    e->type = SKEP__TIMELINE_ENTRY__TYPE__LEADER;
+    e->count = 1;
+    e->what = MESSAGE_NEW(&a, problem);
+    e->what->code = (char *)"state-restored";
+    e->what->kind = (char *)"cluster";
+    e->what->summary = (char *)"was restored from a state file";
+    e->what->started_at = e->what->ended_at = r->now_ns;
+    e->latest_at = MIN(r->header.created_ns, r->now_ns); /* where the gap begins */
+    store_tx_create(tx, &e->base);
+    EACH_OBJECT (Skep__TimelineEntry, old, r->store, SKEP__KIND__KIND_TIMELINE_ENTRY) {
+        if (old->count == 0 || old->what->ended_at != 0 || store_tx_full(tx))
+            continue;
+        e = (Skep__TimelineEntry *)message_clone_arena(&a, &old->base);
+        e->what->ended_at = MAX(r->header.created_ns, e->latest_at);
+        e->lasted += e->what->ended_at - e->latest_at;
+        store_tx_update(tx, &e->base, 0, 0);
+    }
+}
+
 /* Applies the transaction to the backup's state, at the next index. */
 static int add_changes(struct restore *r, struct err *e)
 {
@@ -145,6 +173,8 @@ static int add_changes(struct restore *r, struct err *e)
     r->generation = raft_node_next_generation(MAX(c->generation, (uint64_t)1));
     roles_new_generation(r->store, r->generation, r->node.s, tx);
     bootstrap_add_node(&id, SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE, false, tx);
+    if (store_count(r->store, SKEP__KIND__KIND_TIMELINE_ENTRY) > 0)
+        interrupt_timeline(r, tx);
     store_tx_pack(tx, r->now_ns, NULL, &data, &size);
     store_tx_free(tx);
     const ProtobufCBinaryData packed = { .len = size, .data = data };

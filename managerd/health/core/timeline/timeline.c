@@ -194,7 +194,7 @@ Skep__TimelineListResponse *timeline_list(struct timeline *t, const struct core_
     struct timeline_extent extent = leads ? t->extent : stored_extent(env);
     const size_t kept = timeline_bound(all, env->wall_ns, &extent);
     const char *gap = NULL;
-    char ago[TEXT_SHORT_MAX];
+    char ago[TEXT_SHORT_MAX], from[TEXT_SHORT_MAX];
 
     list->now = env->wall_ns;
     for (size_t i = 0; i < kept; i++) {
@@ -204,6 +204,13 @@ Skep__TimelineListResponse *timeline_list(struct timeline *t, const struct core_
             (req->until == 0 || p->started_at <= req->until) &&
             (req->traffic || all.at[i]->type != SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC))
             LIST_ADD(a, list->n_entries, list->entries, (Skep__TimelineEntry *)all.at[i]);
+        if (strcmp(p->code, "state-restored") == 0 && p->ended_at >= req->since &&
+            (req->until == 0 || all.at[i]->latest_at <= req->until))
+            LIST_ADD(a, list->n_gaps, list->gaps,
+                     arena_printf(
+                         a, "The timeline lacks the time between a backup %s and its restore %s.",
+                         text_format_ago(from, MAX(list->now - all.at[i]->latest_at, 0)),
+                         text_format_ago(ago, MAX(list->now - p->ended_at, 0))));
     }
     if (req->since < extent.begin_ns)
         LIST_ADD(a, list->n_gaps, list->gaps,

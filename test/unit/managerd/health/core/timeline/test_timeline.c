@@ -198,6 +198,24 @@ TEST(entries_expire_but_not_by_a_jump_of_the_clock)
     }
 }
 
+TEST(a_restore_leaves_a_gap_back_to_its_backup)
+{
+    raise_level();
+    pass(5 * HOUR_S);
+    Skep__TimelineEntry *e = moment(TYPE(LEADER), "");
+
+    set(e, "id=r what.code=state-restored");
+    e->latest_at = BEGIN_NS + 2 * HOUR_NS;
+    ck_assert_int_eq(fixture_add(&f, e), 0);
+    expect(1, "a backup 3 hours ago");
+    for (int hour = 0; hour <= 6; hour += 3) {
+        const Skep__TimelineListRequest req = { .since = BEGIN_NS + hour * HOUR_NS,
+                                                .until = BEGIN_NS + (hour + 1) * HOUR_NS };
+
+        ck_assert_uint_eq(timeline_list(t, &env, &req, &f.arena)->n_gaps, hour == 3);
+    }
+}
+
 TEST(traffic_stays_for_a_day)
 {
     raise_level();
