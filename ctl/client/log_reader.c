@@ -27,12 +27,15 @@ enum {
 };
 /* How far the lines of different nodes may be apart when they get here. */
 #define OVERLAP_NS (10 * TEXT_NS_PER_S)
+/* How far a host's clock may be behind without a gap between its past and its live lines. */
+#define SKEW_NS (300 * TEXT_NS_PER_S)
 
 struct position {
     const char *task_id; /* or a service's name, for the tail of its kept logs */
     int64_t shown_ns;    /* time of the task's last line */
     int64_t resumed_ns;  /* the same, when the subscription was last opened again */
     int64_t key_ns;      /* by which that line is sorted */
+    int64_t set_back_ns; /* time of the last past line, if its clock was set back; else 0 */
     int64_t waiting;     /* lines in the sorter that count for this tail */
     bool is_kept;
     bool may_skip; /* the live subscription has yet to show that it reaches back to resumed_ns */
@@ -53,7 +56,7 @@ struct log_reader {
     struct err missing;
 
     struct log_sorter *past; /* NULL: lines pass as they come */
-    bool collected, handing_out, in_pieces, told_start;
+    bool collected, handing_out, in_pieces;
     uint64_t opened_ms, heard_ms;
     int64_t live_since_ns; /* the past has all lines before this */
     int failed;            /* is returned after the lines that came before it */
@@ -295,8 +298,14 @@ static bool advance(struct log_reader *r, const Skep__LogMessage *m)
     }
     p->may_skip = false;
     /* Requests have no task, and their reader knows where each node was. */
-    if (p->resumed_ns != 0 && m->timestamp <= p->resumed_ns && r->o.request->requests == NULL)
+    if (p->resumed_ns != 0 && m->timestamp <= p->resumed_ns && r->o.request->requests == NULL) {
+        if (m->timestamp == p->set_back_ns)
+            p->resumed_ns = 0;
         return false;
+    }
+    if (m->origin == NULL)
+        p->set_back_ns =
+            r->past != NULL && m->timestamp < p->shown_ns - TEXT_NS_PER_S ? m->timestamp : 0;
     p->resumed_ns = 0;
     /* A key that never falls keeps a task's order when a clock was set back. But its kept lines
      * arrive after the engine's newer ones. */
@@ -404,6 +413,8 @@ static void note_gaps(struct log_reader *r, Skep__LogsReadResponse *answer)
         answer->notes[i] = arena_printf(&r->scratch, LOG_KEPT_MISSING, answer->notes[i]);
     if (r->asked.kept != NULL && !r->knows_kept)
         NOTE(r, answer, LOG_KEPT_MISSING, "the leader is older than 0.6.0");
+    else if (r->asked.kept != NULL && !answer->done && r->failed == 0)
+        NOTE(r, answer, LOG_KEPT_MISSING, "a host is slow, and following does not wait for it");
     for (size_t i = 0; i < answer->n_kept; i++) {
         if (answer->kept[i]->lost_until > MAX(r->asked.since, (int64_t)0))
             NOTE(r, answer, "Some lines of %s up to %.19sZ were deleted, or dropped for space.",
@@ -412,13 +423,18 @@ static void note_gaps(struct log_reader *r, Skep__LogsReadResponse *answer)
     }
 }
 
+static bool has_live_lines(const struct log_reader *r)
+{
+    const Skep__LogsOpenRequest *q = r->o.request;
+
+    return q->follow && selects_tasks(q) && (q->until == 0 || q->until > r->o.now_ns);
+}
+
 /* Decides after each answer whether the collected lines are handed out. */
 static void collect(struct log_reader *r, Skep__LogsReadResponse *answer)
 {
     uint64_t now_ms = client_now_ms(r->o.client);
-    bool gives_up = r->o.request->follow && r->id != NULL &&
-                    now_ms >= r->heard_ms + PAST_SILENCE_MS &&
-                    (r->asked.kept == NULL || !r->knows_kept); /* the rest can come as live lines */
+    bool gives_up = has_live_lines(r) && r->id != NULL && now_ms >= r->heard_ms + PAST_SILENCE_MS;
     struct err e = { 0 };
 
     r->handing_out = r->collected = answer->done || gives_up || r->failed < 0;
@@ -426,7 +442,7 @@ static void collect(struct log_reader *r, Skep__LogsReadResponse *answer)
     if (answer->done && r->missing.code == 0)
         r->live_since_ns =
             MIN(r->o.now_ns, r->last_ns - (int64_t)(now_ms - r->opened_ms) * TEXT_NS_PER_MS) -
-            OVERLAP_NS;
+            SKEW_NS;
     if (r->collected) {
         note_gaps(r, answer);
         free(TAKE_PTR(r->id));
@@ -447,14 +463,17 @@ static bool go_live(struct log_reader *r)
     r->asked.follow = true;
     r->asked.kept = NULL;
     r->last_ns = 0;
+    for (size_t at = 0; (p = map_each(&r->positions, &at)) != NULL;) {
+        p->may_skip = true;
+        if (p->set_back_ns != 0)
+            r->live_since_ns = MIN(r->live_since_ns, p->set_back_ns);
+    }
     /* An engine finds a tail at once, but reads its whole log to find a time. */
     if (r->asked.tail >= 0 && r->asked.tail < INT32_MAX && q->contains[0] == '\0')
         r->asked.tail += OVERLAP_LINES;
     else
         ask_since_past(r);
-    for (size_t at = 0; (p = map_each(&r->positions, &at)) != NULL;)
-        p->may_skip = true;
-    return q->follow && selects_tasks(q) && (q->until == 0 || q->until > r->o.now_ns);
+    return has_live_lines(r);
 }
 
 static int hand_out(struct log_reader *r, Skep__LogsReadResponse *answer, struct err *e)
@@ -462,7 +481,6 @@ static int hand_out(struct log_reader *r, Skep__LogsReadResponse *answer, struct
     const Skep__LogsOpenRequest *q = r->o.request;
     size_t full = arena_size(&r->scratch) + ANSWER_BYTES_MAX;
     Skep__LogMessage *m = NULL;
-    char time[TEXT_TIME_MAX];
 
     if (r->id != NULL)
         renew(r); /* this is one piece, and more is to be read */
@@ -474,12 +492,6 @@ static int hand_out(struct log_reader *r, Skep__LogsReadResponse *answer, struct
         if (m != NULL && (q->tail < 0 || tail_of(r, m)->waiting-- <= q->tail))
             LIST_ADD(&r->scratch, answer->n_messages, answer->messages, m);
     } while (m != NULL && answer->n_messages < ANSWER_LINES_MAX && arena_size(&r->scratch) < full);
-    if (answer->n_messages > 0 && answer->messages[0]->timestamp > 0 && !r->told_start) {
-        NOTE(r, answer, "This log begins at %.19sZ%s.",
-             text_format_time(time, answer->messages[0]->timestamp),
-             q->kept == NULL ? "; --since adds removed containers" : "");
-        r->told_start = true;
-    }
     if (m == NULL) {
         log_sorter_free(r->past);
         r->past = r->collected ? NULL : log_sorter_new();

@@ -2,13 +2,17 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/hash.h"
+#include "common/id.h"
 #include "common/text.h"
 #include "ctl/client/log_details.h"
+#include "ctl/client/objects.h"
 #include "ctl/show/terminal.h"
 
 enum { SOURCES_MAX = 10000 }; /* tasks whose labels are remembered */
+#define KEPT_NS (TEXT_NS_PER_S * 7 * 24 * 3600)
 
 struct source {
     const char *task_id, *label;
@@ -58,6 +62,49 @@ static void print_prefix(const struct log_lines *l, FILE *out, const struct sour
         (void)fprintf(out, "%s ", l->no_label ? log_details(&scratch, m) : m->details);
 }
 
+/* Tells whether a script gets remarks among the lines, as after 2>&1. */
+static bool streams_are_merged(const struct ctl *c)
+{
+    struct stat out, err;
+
+    return c->err_terminal == NULL && fstat(fileno(c->out), &out) == 0 &&
+           fstat(fileno(c->err), &err) == 0 && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
+}
+
+/* Says how far back the output reaches. `first` is NULL if it is empty. */
+static void print_start(struct log_lines *l, const Skep__LogMessage *first)
+{
+    const Skep__LogsOpenRequest *q = &l->request;
+    const char *hint = q->kept == NULL ? "; --since adds removed containers" : "";
+    int64_t oldest_ns = q->since != 0 ? q->since : q->until;
+    char time[TEXT_TIME_MAX];
+
+    l->has_begun = true;
+    if (!l->sorted || q->tail == 0 ||
+        (streams_are_merged(l->c) && (q->kept == NULL || l->no_label || first == NULL)))
+        return;
+    if (q->kept != NULL && oldest_ns < l->c->now_ns - KEPT_NS)
+        hint = "; logs of removed containers are kept for a week only";
+    if (first == NULL)
+        (void)fprintf(l->c->err, "No lines were found%s.\n", hint);
+    else if (first->timestamp > 0)
+        (void)fprintf(l->c->err, "The lines shown begin at %.19sZ%s%s.\n",
+                      text_format_time(time, first->timestamp),
+                      q->tail > 0 ? "; --tail may leave out others" : "", hint);
+}
+
+/* Returns " (w1)" for a warning that begins with a node's id, or "". */
+static const char *host_of(struct log_lines *l, const char *warning)
+{
+    char id[32];
+    Skep__Object *o = NULL;
+
+    if (sscanf(warning, "node %31s", id) != 1 || !id_valid(id) ||
+        object_get(ctl_context(l->c), SKEP__KIND__KIND_NODE, id, &o, NULL) < 0)
+        return "";
+    return arena_printf(&l->arena, " (%s)", terminal_line(&l->arena, node_name(o->node)));
+}
+
 static void print_message(struct log_lines *l, const Skep__LogMessage *m)
 {
     bool to_stderr = l->as_compose ? l->to_stderr : m->is_stderr;
@@ -67,6 +114,8 @@ static void print_message(struct log_lines *l, const Skep__LogMessage *m)
 
     if (s->label == NULL)
         return;
+    if (!l->has_begun)
+        print_start(l, m);
     if (to_stderr)
         (void)fflush(l->c->out); /* lines of both streams keep their order on a terminal */
     print_prefix(l, out, s, m);
@@ -100,8 +149,8 @@ int log_lines_print(struct log_lines *l, bool *ret_done, struct err *e)
         if (strings_has(&l->warned, r->warnings[i]))
             continue; /* a follower gets it for the past, and again for the live lines */
         strings_add(&l->c->arena, &l->warned, r->warnings[i]);
-        (void)fprintf(l->c->err, "warning: incomplete log stream: %s\n",
-                      terminal_line(&scratch, r->warnings[i]));
+        (void)fprintf(l->c->err, "warning: incomplete log stream: %s%s\n",
+                      terminal_line(&scratch, r->warnings[i]), host_of(l, r->warnings[i]));
     }
     if (r->dropped > 0)
         (void)fprintf(l->c->err, "warning: %" PRIu64 " messages were lost\n", r->dropped);
@@ -109,6 +158,8 @@ int log_lines_print(struct log_lines *l, bool *ret_done, struct err *e)
         log_reader_pause(l->reader);
     for (size_t i = 0; i < r->n_messages; i++)
         print_message(l, r->messages[i]);
+    if (r->done && !l->has_begun)
+        print_start(l, NULL);
     if (fflush(l->c->out) != 0 || ferror(l->c->out) != 0)
         rc = err_set(e, ERR_IO, "cannot write the output");
     log_reader_resume(l->reader);

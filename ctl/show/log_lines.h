@@ -18,6 +18,7 @@ struct log_lines {
     size_t width; /* of the widest label so far */
 
     struct log_reader *reader;
+    bool has_begun;
     struct strings warned;
     struct arena arena; /* of the sources */
     struct map sources; /* by task id */

@@ -1,7 +1,6 @@
 #include "ctl/ui/log_batch.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/text.h"
 #include "common/utf8.h"
@@ -72,11 +71,8 @@ json_t *log_batch_json(const Skep__LogsReadResponse *answer)
             (void)json_array_append_new(warnings, json_string(redact_printable(
                                                       &arena, answer->warnings[i], WARNING_CHARS)));
     }
-    for (size_t i = 0; i < answer->n_notes && i < LOG_BATCH_WARNINGS_MAX; i++) {
-        /* The page drops older lines, so only it knows where the shown ones begin. */
-        if (strstr(answer->notes[i], "This log begins") == NULL)
-            (void)json_array_append_new(warnings, ui_text(answer->notes[i]));
-    }
+    for (size_t i = 0; i < answer->n_notes && i < LOG_BATCH_WARNINGS_MAX; i++)
+        (void)json_array_append_new(warnings, ui_text(answer->notes[i]));
     return json_pack("{sosIsosb}", "lines", lines, "skipped", (json_int_t)skipped, "warnings",
                      warnings, "done", answer->done);
 }

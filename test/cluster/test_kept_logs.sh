@@ -33,7 +33,7 @@ up bad m1 >/dev/null 2>&1
 eventually 60 "a bad one crashes on another host" crashed
 check "the correction" up third w1
 eventually 30 "without a time, the crashed containers are gone" shows 'first third' logs
-says "and a remark names --since" 'begins at 20.*--since' logs
+says "and a remark names --since" 'begin at 20.*--since' lab exec m1 sh -c 'ctl compose -p shop logs >/dev/null'
 check "a time brings all versions in order" shows 'first bad third' logs --since 1h
 same "--tail counts the kept logs together" 'first bad third' "$(logs --since 1h --tail 1 | xargs)"
 check "and ends at --until" shows first ctl service logs --raw --until "$between" --tail 1 shop_web
@@ -54,8 +54,9 @@ lab pause w1 agentd
 says "a hung host without tasks is only noted" 'may be missing: node w1 is not available' ctl service logs --since 1h --tail 1 count
 lab resume w1 agentd && lab settle
 lab pause w1 dockerd
-refuses "a hung engine with tasks is an error" 'node w1 is not available' logs
-lab resume w1 dockerd
+(sleep 12 && lab resume w1 dockerd) &
+check "a stalled engine with tasks is waited for" shows 'first third' logs
+wait $!
 
 check "the project goes" ctl compose -p shop down
 eventually 30 "its logs stay" shows 'first bad third' logs --since 1h web

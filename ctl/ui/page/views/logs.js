@@ -20,6 +20,7 @@ const CHOICES_MAX = 200;
 const TAIL_MAX = 200;
 const MARKS_MAX = 10;
 const NOTES_MAX = 10;
+const KEPT_MS = (7 * 24 + 1) * 3600 * 1000; // with an hour to spare for "Last 7 days"
 const DRAW_INTERVAL_MS = 200;
 
 /** Marks the first matches. The pieces remain text nodes. @param {string} text @param {string} search */
@@ -161,7 +162,9 @@ export function logsPanel(services, source, owner) {
       : query.values.since ? ['idle', !done ? 'Reading…' : error ? 'Incomplete' : 'Finished']
         : connected ? ['ok', 'Following'] : ['idle', 'Connecting…'];
     const left = query.values.since && cut && `only the newest ${number(LINES_MAX)} lines are shown; narrow the range or search`;
-    const problems = [error, left, ...warnings, skipped > 0 && `${plural(skipped, 'line')} came too fast to be shown`,
+    const named = [...warnings].map((warning) => warning.replace(/^node (\w{25}) /, (_, id) => `node ${nodeName(id)} `));
+    const expired = query.values.since && query.values.since < Date.now() - KEPT_MS && 'logs of removed containers are kept for a week only';
+    const problems = [error, left, expired, ...named, skipped > 0 && `${plural(skipped, 'line')} came too fast to be shown`,
       !source && services().length > SERVICES_MAX && `only the first ${SERVICES_MAX} services are read`];
     patch(foot,
       h('span', { class: `live toned ${tone}` }, text),

@@ -414,7 +414,7 @@ int log_broker_listen(struct log_broker *b, const struct log_call *c, uint64_t s
     l->parked_until_ms = c->until_ms;
     /* An agent that searches a long log sends nothing. Its next call shows that it lives. */
     for (struct subscription *s = b->subscriptions; s != NULL; s = s->hh.next) {
-        if (!s->request->follow && log_roll_hear(&s->roll, c->node_id, c->env->now_ms, false))
+        if (log_roll_hear(&s->roll, c->node_id, c->env->now_ms, false))
             l->parked_until_ms = MIN(c->until_ms, c->env->now_ms + LOGS_ROLL_CALL_MS);
     }
     if (since != b->token || l->invite_count > 0 || l->grant_count > 0 ||

@@ -41,10 +41,12 @@ static void say(struct log_roll *r, bool is_note, const char *what, const char *
 void log_roll_warn(struct log_roll *r, const char *node_id, const Skep__Node *node, const char *why)
 {
     const struct awaited *a = find(r, node_id);
-    /* The readers of requests expect the id. */
-    const char *name = node != NULL && r->request->requests == NULL ? object_name(&node->base) : "";
+    bool erases = r->request->kept != NULL && r->request->kept->erase;
+    bool is_note = a != NULL && a->only_kept && !erases;
+    /* Scripts expect the id in a reader's warnings. */
+    const char *name = node != NULL && (is_note || erases) ? object_name(&node->base) : "";
 
-    say(r, a != NULL && a->only_kept, "node", name[0] != '\0' ? name : node_id, why);
+    say(r, is_note, "node", name[0] != '\0' ? name : node_id, why);
 }
 
 /* Keeps one note for each service, with the sum of the bytes and the latest loss. */
@@ -102,14 +104,14 @@ bool log_roll_hear(struct log_roll *r, const char *node_id, uint64_t now_ms, boo
         a->heard_ms = now_ms;
         a->published_ms = publishes ? now_ms : a->published_ms;
     }
-    return a != NULL;
+    return a != NULL && a->only_kept;
 }
 
 void log_roll_expire(struct log_roll *r, const struct core_env *env)
 {
-    for (struct awaited *a = r->awaited, *next; a != NULL && !r->request->follow; a = next) {
+    for (struct awaited *a = r->awaited, *next; a != NULL && r->request->kept != NULL; a = next) {
         next = a->hh.next;
-        if (env->now_ms < a->published_ms + LOGS_SILENCE_MS_MAX)
+        if (!a->only_kept || env->now_ms < a->published_ms + LOGS_SILENCE_MS_MAX)
             continue;
         const Skep__Node *n = store_node(env->store, a->node_id.s);
         const Skep__NodeDescription *d = n != NULL ? n->description : NULL;
@@ -168,7 +170,7 @@ static void expect_host(struct log_roll *r, const struct core_env *env, const Sk
         say(r, true, "node", object_name(&n->base),
             "runs an agentd before 0.6.0, which keeps none");
     else if (obstacle == NULL)
-        await(r, env, n->id, kept != NULL && !kept->erase);
+        await(r, env, n->id, kept != NULL);
     else if (kept != NULL && !kept->erase)
         say(r, true, "node", object_name(&n->base), obstacle);
     else

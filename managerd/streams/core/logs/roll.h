@@ -21,9 +21,10 @@ void log_roll_init(struct log_roll *r, const Skep__LogsOpenRequest *request,
 void log_roll_deinit(struct log_roll *r);
 bool log_roll_awaits(const struct log_roll *r, const char *node_id);
 void log_roll_end(struct log_roll *r, const char *node_id);
-/* Notes a call of the node's agent. Returns whether the node is awaited. */
+/* Notes a call of the node's agent. Returns whether the node must call again soon. */
 bool log_roll_hear(struct log_roll *r, const char *node_id, uint64_t now_ms, bool publishes);
-/* Gives up on nodes whose agent is silent, or reports a fault and sends no lines. */
+/* Gives up on nodes whose agent is silent, or reports a fault and sends no lines, if they are
+ * asked only for kept logs. Others end by their heartbeat, or by their engine's timeout. */
 void log_roll_expire(struct log_roll *r, const struct core_env *env);
 /* Makes only a note of a node that is asked for nothing but kept logs. node may be NULL. */
 void log_roll_warn(struct log_roll *r, const char *node_id, const Skep__Node *node,

@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "ctl/cli/cli.h"
 #include "ctl/client/log_reader.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/unit.h"
@@ -231,6 +232,48 @@ TEST_LOOP(since_is_in_the_users_zone, 0, ARRAY_LEN(times))
     struct result r = RUN(&k, "service", "logs", "--since", times[_i].since, "api9");
     ck_assert_msg(r.status == 0, "%s", r.err);
     ck_assert_int_eq(k.logs_since / 1000000000, times[_i].want_s);
+    result_free(&r);
+    fake_deinit(&k);
+}
+
+static const struct {
+    const char *option, *remark;
+    size_t lines;
+    bool also_merged;
+} remarks[] = {
+    { "--raw", "begin at 1970-01-01T00:00:01Z; --since adds", 1, false },
+    { "--tail=1", "--tail may leave out", 1, false },
+    { "--since=168h", "01Z.\n", 1, true },
+    { "--since=169h", "for a week only", 1, true },
+    { "--since=1h", "No lines were found.", 0, false },
+    { "--raw", "node " FAKE_NODE " is not available (host-1)\n", 0, true },
+};
+
+TEST_LOOP(remarks_fit_the_request_and_stay_out_of_merged_streams, 0, 6)
+{
+    struct fake k = { 0 };
+    Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
+    Skep__LogMessage one = SKEP__LOG_MESSAGE__INIT, *list = &one;
+    const char *args[] = { "service", "logs", remarks[_i].option, "api9", NULL };
+    char *warning = (char *)"node " FAKE_NODE " is not available", merged[1000] = "";
+
+    fake_fill(&k);
+    one.timestamp = 1500000000;
+    logs.messages = &list;
+    logs.n_messages = remarks[_i].lines;
+    logs.warnings = &warning;
+    logs.n_warnings = 1;
+    logs.done = true;
+    k.logs = &logs;
+    struct result r = fake_run(&k, args);
+    FILE *both = tmpfile();
+    struct ctl c = { .out = both, .err = both, .now_ns = FAKE_NOW_NS, .client = fake_client(&k) };
+
+    ck_assert_msg(strstr(r.err, remarks[_i].remark) != NULL, "%s", r.err);
+    ck_assert_int_eq(cmd_main(&c, 4, (char *const *)(uintptr_t)args), 1);
+    ck_assert(pread(fileno(both), merged, sizeof(merged) - 1, 0) > 0);
+    ck_assert_int_eq(strstr(merged, remarks[_i].remark) != NULL, remarks[_i].also_merged);
+    (void)fclose(both);
     result_free(&r);
     fake_deinit(&k);
 }

@@ -12,7 +12,8 @@ static struct {
     int64_t lines, growth; /* of each task; added at the second subscription */
     int64_t first, at;
     int task, opened, reads, stale_read;
-    bool clock_set_back;
+    bool clock_set_back, stalls;
+    int64_t since, behind_s, future_line; /* behind_s: of the first task's clock */
 } leader;
 static Skep__LogsOpenRequest request;
 static char notes[1000];
@@ -20,7 +21,8 @@ static char notes[1000];
 static void open_logs(const Skep__LogsOpenRequest *q)
 {
     leader.lines += leader.opened++ == 1 ? leader.growth : 0;
-    leader.first = MAX(q->since / TEXT_NS_PER_S, q->tail < 0 ? 0 : leader.lines - q->tail + 1);
+    leader.since = q->since;
+    leader.first = q->tail < 0 ? 0 : leader.lines - q->tail + 1;
     leader.at = leader.first = MAX(leader.first, (int64_t)1);
     leader.task = 0;
 }
@@ -34,7 +36,10 @@ static void read_logs(struct arena *a, Skep__LogsReadResponse *r)
         m->task_id = arena_printf(a, "%d", leader.task);
         m->timestamp = (leader.clock_set_back && leader.at == 5 ? 1 : leader.at) * TEXT_NS_PER_S;
         m->data = (ProtobufCBinaryData){ strlen(text), (uint8_t *)text };
-        LIST_ADD(a, r->n_messages, r->messages, m);
+        m->timestamp += leader.task > 0 ? leader.behind_s * TEXT_NS_PER_S : 0;
+        m->timestamp += leader.at == leader.future_line ? 3000 * TEXT_NS_PER_S : 0;
+        if (m->timestamp >= leader.since)
+            LIST_ADD(a, r->n_messages, r->messages, m);
         if (leader.at++ == leader.lines) {
             leader.at = leader.first;
             leader.task++;
@@ -48,13 +53,14 @@ static int start(void *ctx, const struct client_wire *w, struct client_flight *f
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__LogsReadResponse r = SKEP__LOGS_READ_RESPONSE__INIT;
 
-    (void)ctx;
     (void)e;
     f->done = f->answered = true;
     if (w->method == METHOD(LOGS_OPEN))
         open_logs((const Skep__LogsOpenRequest *)w->body);
     else if (++leader.reads == leader.stale_read)
         f->rc = err_set(&f->e, ERR_STALE, "the leader has changed");
+    else if (leader.stalls && leader.reads == 1)
+        *(uint64_t *)ctx += 10000;
     else if (((const Skep__LogsReadRequest *)w->body)->wait_ms > 0) /* else it renews */
         read_logs(&a, &r);
     f->body = xmalloc(skep__logs_read_response__get_packed_size(&r) + 1);
@@ -144,8 +150,6 @@ TEST(the_tail_counts_after_the_filters)
     begin(99, 3);
     request.until = 50 * TEXT_NS_PER_S;
     ck_assert(reads(47, 49));
-    ck_assert_str_eq(notes,
-                     "This log begins at 1970-01-01T00:00:47Z; --since adds removed containers.");
     begin(99, 1);
     request.contains = (char *)"7 lINE";
     ck_assert(reads(97, 97));
@@ -161,4 +165,22 @@ TEST_LOOP(following_loses_and_doubles_nothing, 0, 24)
     long past_end = 100 + (leader.stale_read == 1 || leader.stale_read == 2 ? leader.growth : 0);
 
     (void)reads(request.tail < 0 ? 1 : past_end - 4, 100 + leader.growth);
+}
+
+TEST_LOOP(following_bears_a_clock_that_is_behind_or_was_set_back, 0, 4)
+{
+    begin(100, _i % 2 == 0 ? -1 : 5);
+    request.follow = true;
+    leader.growth = 10;
+    leader.behind_s = _i < 2 ? 60 : 0;
+    leader.future_line = _i < 2 ? 0 : 98;
+    (void)reads(request.tail < 0 ? 1 : 96, 110);
+}
+
+TEST_LOOP(a_follower_leaves_a_stalled_past_only_if_it_goes_on, 0, 2)
+{
+    begin(100, -1);
+    request.follow = leader.stalls = true;
+    request.until = _i == 0 ? 0 : 200 * TEXT_NS_PER_S;
+    ck_assert_int_eq(reads(1, 100), _i == 1);
 }

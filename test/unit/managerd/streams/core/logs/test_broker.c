@@ -141,7 +141,7 @@ TEST(reasons_are_cut)
     ck_assert(read_logs(w, id, &call, &out));
     ck_assert_uint_eq(out.n_messages, 1);
     ck_assert_uint_eq(out.n_warnings, 2);
-    ck_assert_uint_eq(strlen(out.warnings[0]), strlen("node a ") + LOGS_REASON_BYTES_MAX);
+    ck_assert_uint_eq(strlen(out.warnings[0]), strlen("node  ") + ID_CHARS + LOGS_REASON_BYTES_MAX);
     ck_assert_uint_eq(strlen(out.warnings[1]), strlen(out.warnings[0]) + strlen("\xe2\x80\xa6"));
     log_broker_limits(w->b, &limits);
     ck_assert_uint_eq(limits.reasons, 1);
@@ -619,5 +619,22 @@ TEST_LOOP(a_host_that_hangs_is_given_up_but_not_one_that_searches, 0, 3)
         ck_assert(log_broker_next_call(w->b, &w->env, &w->f.arena, &due) && due.is_read);
         ck_assert(log_broker_next_call(w->b, &w->env, &w->f.arena, &due) && due.call == &list);
     }
+    world_free(w);
+}
+
+TEST(a_silent_host_with_tasks_is_waited_for)
+{
+    struct world *w = world_new();
+    Skep__LogsOpenRequest req = SKEP__LOGS_OPEN_REQUEST__INIT;
+    struct log_due due;
+    struct id id;
+
+    req.kept = MESSAGE_NEW(&w->f.arena, kept_log_selector);
+    LIST_ADD(&w->f.arena, req.kept->n_stacks, req.kept->stacks, (char *)"shop");
+    LIST_ADD(&w->f.arena, req.n_service_ids, req.service_ids, (char *)service);
+    ck_assert_int_eq(log_broker_open(w->b, &w->env, &req, &id, &w->e), 0);
+    w->env.now_ms += 20000;
+    ck_assert(!read_logs(w, id, w, &due.read));
+    ck_assert(!log_broker_next_call(w->b, &w->env, &w->f.arena, &due));
     world_free(w);
 }
