@@ -177,12 +177,13 @@ static int copy_lines(struct run *r, struct buf *answer)
     /* The engine decodes all of a tail, and a container in a crash loop adds only a few lines. */
     r->tail = TAIL_LINES_FIRST;
     (void)ask(r, answer);
+    r->tail *= 2; /* an heir may be adding lines */
     if (r->oldest_ns == 0 || r->oldest_ns >= r->span.first_ns)
         r->tail = TAIL_LINES;
     r->only_looks = false;
     int status = ask(r, answer);
 
-    if (r->seen >= TAIL_LINES && r->oldest_ns > r->span.first_ns)
+    if (r->seen >= r->tail && r->oldest_ns > r->span.first_ns)
         mark(r, PIECE_LOST, r->oldest_ns - 1);
     /* An engine may stop where a power cut has damaged its file. A shorter tail begins later. */
     while ((status == 200 || r->demux.stream == 3) && r->newest_ns < end_ns && r->tail > 1) {

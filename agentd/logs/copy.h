@@ -8,10 +8,11 @@
 #include "common/job.h"
 
 struct log_copy {
-    struct log_copy *next; /* the loop owns these four */
+    struct log_copy *next; /* the loop owns these five */
     struct agent *ag;
     struct job *job;
-    uint64_t hold_until_ms;
+    uint64_t due_ms;        /* 0 once somebody waits for it */
+    uint64_t hold_until_ms; /* 0 until a removal does */
 
     struct arena arena; /* the job only reads these */
     struct log_shelf *shelf;

@@ -10,6 +10,8 @@
 #include "common/model/compose_rules.h"
 
 enum { RUNNING_MAX = 64, COPIES_MAX = 2000, HOLD_MS_MAX = 2000, TIDY_MS = 2000, STOP_MS = 200 };
+/* Copies that nobody waits for leave the engine to the containers' replacements. */
+enum { DELAY_MS = 5000, UNHURRIED_MAX = 2 };
 
 /* Carries the question of keeper_await() to the loop. Its callers may outlive the agent. */
 static struct {
@@ -79,16 +81,30 @@ static bool overlaps(const struct piece *a, const struct piece *b)
 
 static void launch(struct agent *ag)
 {
-    struct log_copy *c = ag->keeper->copies;
+    unsigned running = 0;
 
-    for (unsigned i = 0; c != NULL && i < RUNNING_MAX; c = c->next, i++) {
+    for (const struct log_copy *c = ag->keeper->copies; c != NULL; c = c->next)
+        running += c->job != NULL;
+    for (struct log_copy *c = ag->keeper->copies; c != NULL; c = c->next) {
         const struct log_copy *first = ag->keeper->copies;
 
+        if (c->job != NULL || c->due_ms > loop_now_ms(ag->loop) ||
+            running >= (c->due_ms == 0 ? RUNNING_MAX : UNHURRIED_MAX))
+            continue;
         while (first != c && !overlaps(&first->span, &c->span))
             first = first->next;
-        if (c->job == NULL && first == c)
+        if (first == c)
             c->job = job_launch(ag->loop, log_copy_run, on_copied, c, NULL);
+        running += c->job != NULL;
     }
+}
+
+void keeper_hurry(struct log_copy *c)
+{
+    if (c->due_ms == 0)
+        return;
+    c->due_ms = 0;
+    launch(c->ag);
 }
 
 /* en may be NULL. */
@@ -107,7 +123,7 @@ static void keep(struct agent *ag, const char *container_id, const struct task_e
     struct log_copy *c = *at = xcalloc(1, sizeof(*c));
 
     c->ag = ag;
-    c->hold_until_ms = loop_now_ms(ag->loop) + HOLD_MS_MAX;
+    c->due_ms = loop_now_ms(ag->loop) + DELAY_MS;
     c->shelf = log_shelf_share(ag->keeper->shelf);
     c->socket = arena_strdup(&c->arena, ag->o.engine_socket);
     c->container_id = arena_strdup(&c->arena, container_id);
@@ -124,7 +140,6 @@ static void keep(struct agent *ag, const char *container_id, const struct task_e
         c->span.origin = keeper_origin(en->assignment, &c->arena);
     }
     c->span.last_ns = until_ns != 0 ? until_ns - 1 : INT64_MAX;
-    launch(ag);
 }
 
 static void keep_once(struct agent *ag, struct task_entry *en, bool retry)
@@ -151,13 +166,19 @@ void keeper_track(struct agent *ag, struct task_entry *en)
         keep_once(ag, en, en->task.op == TASK_OP_REMOVE);
 }
 
-bool keeper_holds(const struct keeper *k, const char *container_id)
+bool keeper_holds(struct keeper *k, const char *container_id)
 {
-    for (const struct log_copy *c = k != NULL ? k->copies : NULL; c != NULL; c = c->next)
-        if (!c->is_open && loop_now_ms(c->ag->loop) < c->hold_until_ms &&
-            strcmp(c->container_id, container_id) == 0)
-            return true;
-    return false;
+    bool holds = false;
+
+    for (struct log_copy *c = k != NULL ? k->copies : NULL; c != NULL; c = c->next) {
+        if (c->is_open || strcmp(c->container_id, container_id) != 0)
+            continue;
+        if (c->hold_until_ms == 0)
+            c->hold_until_ms = loop_now_ms(c->ag->loop) + HOLD_MS_MAX;
+        keeper_hurry(c);
+        holds |= loop_now_ms(c->ag->loop) < c->hold_until_ms;
+    }
+    return holds;
 }
 
 static void keep_container(struct agent *ag, const char *container_id)

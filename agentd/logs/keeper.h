@@ -16,8 +16,10 @@ struct keeper {
 
 /* Looks at a task after each step of its machine. */
 void keeper_track(struct agent *ag, struct task_entry *en);
-/* Tells whether a container's removal should wait, because its log is not open yet. */
-bool keeper_holds(const struct keeper *k, const char *container_id);
+/* Starts a copy without its delay. */
+void keeper_hurry(struct log_copy *c);
+/* Hurries a container's copies, and tells whether its removal should wait for one to open. */
+bool keeper_holds(struct keeper *k, const char *container_id);
 /* Does both for another thread that is about to remove an ended container, and waits. */
 void keeper_await(const char *container_id);
 Skep__LogOrigin *keeper_origin(const Skep__TaskAssignment *assignment, struct arena *a);

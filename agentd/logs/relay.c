@@ -367,17 +367,18 @@ static struct kept_reader *kept_new(struct subscription *s)
     return r;
 }
 
-/* Tells whether the answer depends on a copy under way, or on tasks that are not known yet. */
+/* Tells whether the answer depends on a copy, which it hurries, or on tasks not yet known. */
 static bool kept_is_early(const struct subscription *s)
 {
-    for (const struct log_copy *c = s->rl->ag->keeper->copies; c != NULL; c = c->next) {
-        if (c->span.origin == NULL)
-            return true;
-        const struct stream *st = stream_find(s, c->span.origin->task_id);
+    for (struct log_copy *c = s->rl->ag->keeper->copies; c != NULL; c = c->next) {
+        const Skep__LogOrigin *o = c->span.origin;
+        const struct stream *st = o != NULL ? stream_find(s, o->task_id) : NULL;
 
-        if (!s->m->kept->erase && piece_is_selected(s->m->kept, c->span.origin) &&
-            (st == NULL || st->served.last_ns == 0))
+        if (o == NULL || (!s->m->kept->erase && piece_is_selected(s->m->kept, o) &&
+                          (st == NULL || st->served.last_ns == 0))) {
+            keeper_hurry(c);
             return true;
+        }
     }
     return !s->rl->ag->table.complete;
 }

@@ -30,6 +30,18 @@ same "rotated files are kept whole" "$(seq 200000 | cksum)" "$(lines rotated | c
 same "and so are compressed ones" "$(seq 50000 | cksum)" "$(lines packed | cksum)"
 same "a damaged log keeps both ends" "1 5000" "$(lines damaged | grep -xE '1|5000' | xargs)"
 
+compose() { lab exec m1 ctl compose -p again "$@"; }
+# shellcheck disable=SC2016 # the container's shell counts its starts
+check "a project" lab exec m1 sh -c 'echo "$0" | ctl compose -p again -f - up -d' 'services: {web: {image: busybox, pull_policy: never,
+  stop_signal: KILL, deploy: {placement: {constraints: [node.hostname==w1]}}, command: [sh, -c, "echo >>/n; wc -l </n; exec sleep 1d"]}}'
+for start in 1 2 3; do
+    [ $start = 1 ] || check "it restarts" compose restart
+    eventually 30 "its container writes $start" has_written again_web $start
+done
+check "it goes while copies wait" compose down
+all_gone
+same "each start of a reused container is kept once" "1 2 3" "$(lines again_web | xargs)"
+
 writer orphan 3 --tty
 lab kill w1 agentd
 check "it is removed while no agent runs" ctl service rm orphan

@@ -202,7 +202,6 @@ void health_take(struct dispatcher *d, const struct store *store, struct session
 
     if (sent == NULL)
         return;
-    kept.unbounded_logs = sent->unbounded_logs;
     if (sent->usage != NULL) {
         kept.usage = known_part(&a, &sent->usage->base);
         kept.usage->cpu_ppm = MIN(sent->usage->cpu_ppm, (uint32_t)PPM);
