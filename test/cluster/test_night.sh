@@ -5,9 +5,13 @@
 # seconds: 240
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/shop.sh"
+. "$here/lib/page.sh"
 orders=$(mktemp -d)
+# shellcheck disable=SC2034 # page.sh uses it
+printed=$orders/printed
 trap 'customers_stop; rm -rf "$orders"' EXIT
 
+run() { lab exec "$1" sh -c "$2"; }
 # status OPTION...: succeeds with open problems too.
 status() { ctl status "$@" || [ $? -ne 1 ]; }
 tells() { status --since 12h | tee /dev/stderr | grep -E "$1"; }
@@ -17,7 +21,7 @@ after_pause() { sleep "${NIGHT_PAUSE:-2}" && date +%s; }
 pasted() {
     local command
     command=$(status --since "$1" --until "$2" | grep -o 'ctl service logs --since .*' | tail -n 1 | grep .) &&
-        lab exec m1 sh -c "$command"
+        run m1 "$command"
 }
 is_rolled_back() { ctl service inspect --format '{{.UpdateStatus.State}}' shop_api | grep -x rollback_completed; }
 
@@ -71,4 +75,5 @@ says "the bad release's last lines" "No such file.*/typo" pasted "$release" $((m
 says "the worker's last lines" "building the report" pasted "$memory" $((cut - 1))
 says_not "without a time there is no timeline" Timeline status --format json
 refuses "the times must be in order" 'after --until' ctl status --since 1h --until 2h
+follow how-to/last-night.md
 finish
