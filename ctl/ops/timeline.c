@@ -66,6 +66,8 @@ const char *timeline_text(struct arena *a, const Skep__TimelineEntry *e)
                                  e->counts[0]->failed, e->counts[0]->requests);
     const char *text = problem_sentence(a, &p);
 
+    if (strcmp(p.kind, "project") == 0 && e->n_services == 1)
+        text = arena_printf(a, "%s: %s", text, problem_safe(a, e->services[0]));
     if (p.ended_at != 0 && e->lasted > 0)
         text =
             arena_printf(a, "%s for %s%s", text, span(a, e->lasted), e->count > 1 ? " in all" : "");

@@ -7,7 +7,7 @@
 
 #define INDENT "            "
 
-enum { INCIDENTS_MAX = 10, LINES_MAX = 12, NAMES_MAX = 3, LOG_S = 60, LOGS_KEPT_S = 7 * 24 * 3600 };
+enum { INCIDENTS_MAX = 10, LINES_MAX = 12, NAMES_MAX = 3, LOG_S = 60, DAY_S = 24 * 3600 };
 
 struct incident {
     Skep__TimelineEntry **at;
@@ -23,14 +23,15 @@ static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
         { "requests-failed", "requests-failing" }, { "update-paused", "update-failed" },
         { "rolled-back", "update-rolled-back" },   { "release-taken-back", "rolled-back" },
         { "node-down", "manager-unreachable" },    { "node-down", "node-disconnected" },
-        { "node-down", "tasks-interrupted" },
+        { "node-down", "tasks-interrupted" },      { "manager-unreachable", "node-disconnected" },
     };
 
     if (strcmp(by->what->id, e->what->id) != 0 && strcmp(by->what->id, e->stack) != 0)
         return false;
-    if (e->what->severity == SKEP__PROBLEM__SEVERITY__CRITICAL && e->lasted > 0 &&
-        by->lasted == 0 && by->n_services > 0)
-        return false; /* only the problem says for how long no task ran */
+    if (e->what->severity == SKEP__PROBLEM__SEVERITY__CRITICAL && by->what->ended_at != 0 &&
+        !TIMELINE_IS(by, VERDICT) && !TIMELINE_IS(by, FAILED_REQUESTS) &&
+        e->lasted > by->lasted + 10 * TEXT_NS_PER_S)
+        return false; /* the outage would look shorter than it was */
     for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
         if (strcmp(by->what->code, pairs[i][0]) == 0 && strcmp(e->what->code, pairs[i][1]) == 0)
             return true;
@@ -99,35 +100,37 @@ static void print_command(FILE *out, struct arena *a, const struct incident *in,
         if (blame_of(in->at[i]) > blame_of(e))
             e = in->at[i];
     }
-    if (e == NULL || !problem_is_fault(in->worst))
+    if (e == NULL || (TIMELINE_IS(e, RELEASE) && !problem_is_fault(in->worst)))
         return;
     /* A release precedes the lines that matter, and a lasting fault shows in its first seconds. */
     const Skep__Problem *p = TIMELINE_IS(e, RELEASE) ? in->worst : e->what;
     int64_t end_s = (p->ended_at != 0 ? p->ended_at : now_ns) / TEXT_NS_PER_S + 1;
+    const bool died = blame_of(e) == DIED; /* if not, its last lines may be hours old */
+    const bool has_suspect = TIMELINE_IS(e, PROBLEM) && e->n_services > 1;
 
-    if (blame_of(e) != DIED)
+    if (!died)
         end_s = MIN(end_s, p->started_at / TEXT_NS_PER_S + 5);
-    if (now_ns / TEXT_NS_PER_S - end_s < LOGS_KEPT_S) /* A problem lists its suspects second. */
-        (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s\n",
-                      text_format_time(since, (end_s - LOG_S) * TEXT_NS_PER_S),
-                      text_format_time(until, end_s * TEXT_NS_PER_S),
-                      problem_safe(a, e->services[TIMELINE_IS(e, PROBLEM) && e->n_services > 1]));
+    if (now_ns / TEXT_NS_PER_S - end_s < 7 * (int64_t)DAY_S) /* hosts keep no older logs */
+        (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s%s\n",
+                      text_format_time(since, (end_s - (died ? LOG_S : DAY_S)) * TEXT_NS_PER_S),
+                      text_format_time(until, end_s * TEXT_NS_PER_S), died ? "" : "-n 30 ",
+                      problem_safe(a, e->services[has_suspect ? 1 : 0]));
 }
 
-static void print_incident(FILE *out, struct arena *a, const struct incident *in)
+static void print_incident(FILE *out, struct arena *a, const struct incident *in,
+                           const char **heading)
 {
     size_t lines = 0, omitted = 0;
     bool host_lost = false;
     char day[TEXT_TIME_MAX];
 
+    (void)fputc('\n', out);
     for (size_t i = 0; i < in->count; i++) {
         const Skep__TimelineEntry *e = in->at[i];
         const char *line = line_of(a, in, i);
         struct tm t = { 0 };
 
         (void)localtime_r(&(time_t){ e->what->started_at / TEXT_NS_PER_S }, &t);
-        if (i == 0 && strftime(day, sizeof(day), "%a %F (%Z)", &t) > 0)
-            (void)fprintf(out, "\n%s\n", day);
         host_lost |= TIMELINE_IS(e, ADDRESS) || TIMELINE_IS(e, VERDICT) ||
                      strcmp(e->what->code, "node-down") == 0 ||
                      strncmp(e->what->code, "tasks-", 6) == 0;
@@ -136,6 +139,10 @@ static void print_incident(FILE *out, struct arena *a, const struct incident *in
             continue;
         }
         lines++;
+        if (strftime(day, sizeof(day), "%a %F (%Z)", &t) > 0 && strcmp(day, *heading) != 0) {
+            *heading = arena_strdup(a, day);
+            (void)fprintf(out, "%s\n", day);
+        }
         (void)fprintf(out, "  %02d:%02d:%02d  %s\n", t.tm_hour, t.tm_min, t.tm_sec, line);
         /* A problem's detail is mostly outdated advice, so it appears only for lack of another
          * cause. */
@@ -154,6 +161,7 @@ static void print_incident(FILE *out, struct arena *a, const struct incident *in
 void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *list)
 {
     struct incident *all = arena_array(a, list->n_entries + 1, sizeof(*all));
+    const char *heading = "";
     size_t count = 0;
 
     for (size_t i = 0, end = 0; i < list->n_entries; i = end) {
@@ -166,7 +174,7 @@ void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *l
         for (size_t k = 0; k < count; k++)
             ahead += all[k].worst->severity + (k > i) > all[i].worst->severity;
         if (ahead < INCIDENTS_MAX) {
-            print_incident(out, a, &all[i]);
+            print_incident(out, a, &all[i], &heading);
             print_command(out, a, &all[i], list->now);
         }
     }

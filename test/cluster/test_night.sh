@@ -40,6 +40,7 @@ first_leader=$(leader)
 customers_start night "$(followers | head -n 1)"
 eventually 30 "it takes orders" orders_flow || finish
 prints_nothing "the ordinary start is no problem" entries '.Type == "problem" or .Type == "crash"'
+[ "$(hosts_of shop_db)" = "$first_leader" ] || check "the leader gets the database" ctl volume move shop_data "$first_leader"
 
 # ---- the night ---------------------------------------------------------------------------------------
 release=$(after_pause)
@@ -54,18 +55,18 @@ cut=$(after_pause)
 lab kill "$first_leader"
 eventually 60 "the leader is down" node_is "$first_leader" Down
 eventually 30 "that is noticed" tells "node $first_leader is down"
+eventually 60 "the story has the failed requests" tells 'shop_front .*requests'
 check "its power returns" lab start "$first_leader"
 eventually 60 "all nodes are ready" all_ready 3
 eventually 60 "the shop is complete" shop_is_complete
 eventually 30 "it takes orders again" orders_flow
 
-after_pause >/dev/null
+drain=$(after_pause)
 drained=$(hosts_of shop_db)
 check "drain the database's host" ctl node update --availability drain --wait "$drained"
 eventually 60 "the shop has left it" shop_avoids "$drained"
 
 # ---- the morning -------------------------------------------------------------------------------------
-eventually 30 "the story has the failed requests" tells 'shop_front .*requests'
 customers_stop
 status --since 12h
 for cause in 'shop_api .*rolled back' 'shop_worker .*memory' "node $first_leader was down" "node $drained .*drain" 'reached no proxy'; do
@@ -73,6 +74,8 @@ for cause in 'shop_api .*rolled back' 'shop_worker .*memory' "node $first_leader
 done
 says "the bad release's last lines" "No such file.*/typo" pasted "$release" $((memory - 1))
 says "the worker's last lines" "building the report" pasted "$memory" $((cut - 1))
+says "the database's lines before the power cut" "ready to accept" pasted "$cut" $((drain - 1))
+says "its lines before the drain" "database system" pasted "$drain" 0s
 says_not "without a time there is no timeline" Timeline status --format json
 refuses "the times must be in order" 'after --until' ctl status --since 1h --until 2h
 follow how-to/last-night.md
