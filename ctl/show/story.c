@@ -7,7 +7,7 @@
 
 #define INDENT "            "
 
-enum { INCIDENTS_MAX = 10, LINES_MAX = 12, NAMES_MAX = 3, LOG_S = 60, DAY_S = 24 * 3600 };
+enum { INCIDENTS_MAX = 10, LINES_MAX = 20, NAMES_MAX = 3, LOG_S = 60, DAY_S = 24 * 3600 };
 
 struct incident {
     Skep__TimelineEntry **at;
@@ -97,7 +97,8 @@ static void print_command(FILE *out, struct arena *a, const struct incident *in,
     char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
 
     for (size_t i = 0; i < in->count; i++) {
-        if (blame_of(in->at[i]) > blame_of(e))
+        if (blame_of(in->at[i]) > blame_of(e) || (e != NULL && blame_of(in->at[i]) == blame_of(e) &&
+                                                  in->at[i]->what->severity > e->what->severity))
             e = in->at[i];
     }
     if (e == NULL || (TIMELINE_IS(e, RELEASE) && !problem_is_fault(in->worst)))

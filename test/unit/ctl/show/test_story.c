@@ -102,7 +102,7 @@ TEST(a_bad_month_keeps_the_worst_and_the_latest)
         add(i * 2000, 0, arena_printf(&arena, "task-crashed service s%d crashed", i), "type=CRASH");
     const char *text = tell();
 
-    HAS(text, "and 988 more");
+    HAS(text, "and 980 more");
     HAS(text, "s991 ");
     HAS(text, "of 1000 incidents");
     LACKS(text, "s990 ");
