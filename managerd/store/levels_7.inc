@@ -156,5 +156,4 @@
 { VALUE(timeline_entry__type, "FAILED_REQUESTS"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { VALUE(timeline_entry__type, "TRAFFIC"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { VALUE(timeline_entry__type, "CRASH"), .level = LEVEL_7, .below = LEVEL_KEEP },
-{ FIELD(notice, "escalated"), .level = LEVEL_7, .below = LEVEL_OMIT },
 { FIELD(cluster_spec, "log_limit"), .level = LEVEL_7, .below = LEVEL_REFUSE, .text = "a limit for logs" },
