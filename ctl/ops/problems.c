@@ -61,7 +61,7 @@ const char *problem_safe(struct arena *a, const char *text)
     return redact_printable(a, text, TEXT_WIDTH_MAX);
 }
 
-const char *problem_sentence(struct arena *a, const Skep__Problem *p)
+const char *problem_headline(struct arena *a, const Skep__Problem *p)
 {
     if (strcmp(p->kind, "cluster") == 0)
         return problem_safe(a, arena_printf(a, "the cluster %s", p->summary));

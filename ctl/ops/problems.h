@@ -25,7 +25,7 @@ bool problem_is_fault(const Skep__Problem *p);
 const char *problem_severity_name(const Skep__Problem *p);
 /* These four return what is safe to print. A sentence is "node w1 is down". */
 const char *problem_safe(struct arena *a, const char *text);
-const char *problem_sentence(struct arena *a, const Skep__Problem *p);
+const char *problem_headline(struct arena *a, const Skep__Problem *p);
 json_t *problem_texts_json(struct arena *a, char *const *texts, size_t count);
 json_t *problem_json(struct arena *a, const Skep__Problem *p);
 /* Tells whether no problem is open and everything was checked. */

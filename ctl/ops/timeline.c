@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "common/text.h"
 
 #define QUIET_NS (60 * TEXT_NS_PER_S)  /* so long a pause ends an incident */
@@ -40,7 +41,8 @@ static const char *in_the_past(struct arena *a, const char *sentence)
 
     for (char *rest = arena_strdup(a, sentence); rest != NULL;) {
         const char *word = strsep(&rest, " ");
-        const bool is_noun = rest == NULL && strcmp(word, "changes") == 0;
+        const bool is_noun =
+            rest == NULL && (strcmp(word, "changes") == 0 || strcmp(word, "runs") == 0);
         const char *row = is_noun ? NULL : strstr(verbs, arena_printf(a, " %s=", word));
         const char *form = row != NULL ? strchr(row, '=') + 1 : word;
 
@@ -64,7 +66,7 @@ const char *timeline_text(struct arena *a, const Skep__TimelineEntry *e)
     if (TIMELINE_IS(e, FAILED_REQUESTS) && e->n_counts > 0)
         p.summary = arena_printf(a, "failed %" PRIu64 " of %" PRIu64 " requests",
                                  e->counts[0]->failed, e->counts[0]->requests);
-    const char *text = problem_sentence(a, &p);
+    const char *text = problem_headline(a, &p);
 
     if (strcmp(p.kind, "project") == 0 && e->n_services == 1)
         text = arena_printf(a, "%s: %s", text, problem_safe(a, e->services[0]));
@@ -96,6 +98,79 @@ size_t timeline_incident_end(const Skep__TimelineListResponse *list, size_t firs
             reach_ns = MAX(reach_ns, p->ended_at);
     }
     return list->n_entries;
+}
+
+/* Tells whether `by` says what `e` would say. */
+static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
+{
+    static const char *const pairs[][2] = {
+        { "task-crashed", "task-failed" },         { "memory-kill", "out-of-memory" },
+        { "requests-failed", "requests-failing" }, { "update-paused", "update-failed" },
+        { "rolled-back", "update-rolled-back" },   { "release-taken-back", "rolled-back" },
+        { "node-down", "manager-unreachable" },    { "node-down", "node-disconnected" },
+        { "node-down", "tasks-interrupted" },      { "manager-unreachable", "node-disconnected" },
+    };
+
+    if (strcmp(by->what->id, e->what->id) != 0 &&
+        (e->stack[0] == '\0' || strcmp(by->what->id, e->stack) != 0))
+        return false;
+    if (e->what->severity == SKEP__PROBLEM__SEVERITY__CRITICAL && by->what->ended_at != 0 &&
+        !TIMELINE_IS(by, VERDICT) && !TIMELINE_IS(by, FAILED_REQUESTS) &&
+        e->lasted > by->lasted + 10 * TEXT_NS_PER_S)
+        return false; /* the outage would look shorter than it was */
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        if (strcmp(by->what->code, pairs[i][0]) == 0 && strcmp(e->what->code, pairs[i][1]) == 0)
+            return true;
+    }
+    return TIMELINE_IS(by, VERDICT) && strcmp(e->what->code, "node-unfit") == 0;
+}
+
+/* A host is declared down some time after it fell silent, but it was away for all of that time. */
+static bool leads_up_to(const Skep__TimelineEntry *e, const Skep__TimelineEntry *down)
+{
+    const Skep__Problem *p = e->what;
+
+    return strcmp(down->what->code, "node-down") == 0 && strcmp(p->id, down->what->id) == 0 &&
+           (strcmp(p->code, "manager-unreachable") == 0 ||
+            strcmp(p->code, "node-disconnected") == 0) &&
+           e->count <= 1 && (p->ended_at == 0 || p->ended_at >= down->what->started_at) &&
+           down->what->started_at - p->started_at <= QUIET_NS;
+}
+
+const Skep__TimelineListResponse *timeline_fold(struct arena *a,
+                                                const Skep__TimelineListResponse *list)
+{
+    Skep__TimelineListResponse *all =
+        (Skep__TimelineListResponse *)message_clone_arena(a, &list->base);
+    Skep__TimelineEntry **at = all->entries, **kept = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < all->n_entries; i++) {
+        Skep__TimelineEntry *e = at[i];
+        size_t first = 0;
+
+        while (first < i && !leads_up_to(at[first], e))
+            first++;
+        e->lasted += e->what->started_at - at[first]->what->started_at;
+        e->what->started_at = at[first]->what->started_at;
+        memmove(at + first + 1, at + first, (i - first) * sizeof(at[0]));
+        at[first] = e;
+    }
+    for (size_t i = 0, first = 0, end = 0; i < all->n_entries; i++) {
+        if (i >= end && !TIMELINE_IS(at[i], TRAFFIC)) {
+            first = i;
+            end = timeline_incident_end(all, i);
+        }
+        size_t by = first;
+
+        while (by < end && !covers(at[by], at[i]))
+            by++;
+        if (by == end)
+            LIST_ADD(a, count, kept, at[i]);
+    }
+    all->entries = kept;
+    all->n_entries = count;
+    return all;
 }
 
 static json_t *entry_json(struct arena *a, const Skep__TimelineEntry *e, int incident)

@@ -14,6 +14,9 @@ int timeline_get(struct context *c, const Skep__TimelineListRequest *request,
 const char *timeline_text(struct arena *a, const Skep__TimelineEntry *e);
 /* Returns the index after the last entry of the incident that begins with the entry `first`. */
 size_t timeline_incident_end(const Skep__TimelineListResponse *list, size_t first);
+/* Returns a copy without the entries that only repeat another of their incident. */
+const Skep__TimelineListResponse *timeline_fold(struct arena *a,
+                                                const Skep__TimelineListResponse *list);
 /* Returns {Entries, Traffic, Gaps} (docs/reference/problems.md), which the caller owns. */
 json_t *timeline_json(struct arena *a, const Skep__TimelineListResponse *list);
 

@@ -4,10 +4,18 @@
 #include <time.h>
 
 #include "common/text.h"
+#include "common/text_list.h"
 
 #define INDENT "            "
 
-enum { INCIDENTS_MAX = 10, LINES_MAX = 20, NAMES_MAX = 3, LOG_S = 60, DAY_S = 24 * 3600 };
+enum {
+    INCIDENTS_MAX = 10,
+    LINES_MAX = 20,
+    NAMES_MAX = 3,
+    COMMANDS_MAX = 4,
+    LOG_S = 60,
+    DAY_S = 24 * 3600
+};
 
 struct incident {
     Skep__TimelineEntry **at;
@@ -15,41 +23,12 @@ struct incident {
     const Skep__Problem *worst; /* the first of the highest severity */
 };
 
-/* Tells whether `by` says what `e` would say. */
-static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
+static struct incident incident_of(Skep__TimelineEntry **at, size_t count)
 {
-    static const char *const pairs[][2] = {
-        { "task-crashed", "task-failed" },         { "memory-kill", "out-of-memory" },
-        { "requests-failed", "requests-failing" }, { "update-paused", "update-failed" },
-        { "rolled-back", "update-rolled-back" },   { "release-taken-back", "rolled-back" },
-        { "node-down", "manager-unreachable" },    { "node-down", "node-disconnected" },
-        { "node-down", "tasks-interrupted" },      { "manager-unreachable", "node-disconnected" },
-    };
-
-    if (strcmp(by->what->id, e->what->id) != 0 && strcmp(by->what->id, e->stack) != 0)
-        return false;
-    if (e->what->severity == SKEP__PROBLEM__SEVERITY__CRITICAL && by->what->ended_at != 0 &&
-        !TIMELINE_IS(by, VERDICT) && !TIMELINE_IS(by, FAILED_REQUESTS) &&
-        e->lasted > by->lasted + 10 * TEXT_NS_PER_S)
-        return false; /* the outage would look shorter than it was */
-    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
-        if (strcmp(by->what->code, pairs[i][0]) == 0 && strcmp(e->what->code, pairs[i][1]) == 0)
-            return true;
-    }
-    return TIMELINE_IS(by, VERDICT) && strcmp(e->what->code, "node-unfit") == 0;
-}
-
-static struct incident incident_of(struct arena *a, Skep__TimelineEntry **at, size_t count)
-{
-    struct incident in = { .worst = at[0]->what };
+    struct incident in = { at, count, at[0]->what };
 
     for (size_t i = 0; i < count; i++) {
-        size_t by = 0;
 
-        while (by < count && !covers(at[by], at[i]))
-            by++;
-        if (by == count)
-            LIST_ADD(a, in.count, in.at, at[i]);
         if (at[i]->what->severity > in.worst->severity)
             in.worst = at[i]->what;
     }
@@ -82,7 +61,7 @@ static const char *line_of(struct arena *a, const struct incident *in, size_t in
 /* Says how likely the logs of an entry's service are to show the cause. */
 static enum blame { NONE, BYSTANDER, VICTIM, CHANGED, DIED } blame_of(const Skep__TimelineEntry *e)
 {
-    if (e == NULL || e->n_services == 0)
+    if (e->n_services == 0)
         return NONE;
     if (TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL))
         return DIED;
@@ -91,23 +70,22 @@ static enum blame { NONE, BYSTANDER, VICTIM, CHANGED, DIED } blame_of(const Skep
     return e->n_services == 1 && !TIMELINE_IS(e, FAILED_REQUESTS) ? CHANGED : BYSTANDER;
 }
 
-static void print_command(FILE *out, struct arena *a, const struct incident *in, int64_t now_ns)
+static const char *culprit_of(const Skep__TimelineEntry *e)
 {
-    const Skep__TimelineEntry *e = NULL;
+    const bool has_suspect = TIMELINE_IS(e, PROBLEM) && e->n_services > 1;
+
+    return e->services[has_suspect ? 1 : 0];
+}
+
+static void print_command(FILE *out, struct arena *a, const struct incident *in,
+                          const Skep__TimelineEntry *e, int64_t now_ns)
+{
     char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
 
-    for (size_t i = 0; i < in->count; i++) {
-        if (blame_of(in->at[i]) > blame_of(e) || (e != NULL && blame_of(in->at[i]) == blame_of(e) &&
-                                                  in->at[i]->what->severity > e->what->severity))
-            e = in->at[i];
-    }
-    if (e == NULL || (TIMELINE_IS(e, RELEASE) && !problem_is_fault(in->worst)))
-        return;
     /* A release precedes the lines that matter, and a lasting fault shows in its first seconds. */
     const Skep__Problem *p = TIMELINE_IS(e, RELEASE) ? in->worst : e->what;
     int64_t end_s = (p->ended_at != 0 ? p->ended_at : now_ns) / TEXT_NS_PER_S + 1;
     const bool died = blame_of(e) == DIED; /* if not, its last lines may be hours old */
-    const bool has_suspect = TIMELINE_IS(e, PROBLEM) && e->n_services > 1;
 
     if (!died)
         end_s = MIN(end_s, p->started_at / TEXT_NS_PER_S + 5);
@@ -115,7 +93,37 @@ static void print_command(FILE *out, struct arena *a, const struct incident *in,
         (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s%s\n",
                       text_format_time(since, (end_s - (died ? LOG_S : DAY_S)) * TEXT_NS_PER_S),
                       text_format_time(until, end_s * TEXT_NS_PER_S), died ? "" : "-n 30 ",
-                      problem_safe(a, e->services[has_suspect ? 1 : 0]));
+                      problem_safe(a, culprit_of(e)));
+}
+
+static bool is_likelier(const Skep__TimelineEntry *e, const Skep__TimelineEntry *than)
+{
+    if (than == NULL || blame_of(e) != blame_of(than))
+        return than == NULL || blame_of(e) > blame_of(than);
+    return e->what->severity > than->what->severity;
+}
+
+/* An incident may have several causes, so each of its likeliest culprits gets a command. */
+static void print_commands(FILE *out, struct arena *a, const struct incident *in, int64_t now_ns)
+{
+    char *named[COMMANDS_MAX] = { 0 };
+
+    for (size_t n = 0; n < COMMANDS_MAX; n++) {
+        const Skep__TimelineEntry *best = NULL;
+
+        for (size_t i = 0; i < in->count; i++) {
+            const Skep__TimelineEntry *e = in->at[i];
+
+            if (blame_of(e) > (n == 0 ? NONE : BYSTANDER) && is_likelier(e, best) &&
+                (!TIMELINE_IS(e, RELEASE) || problem_is_fault(in->worst)) &&
+                !text_list_has(named, n, culprit_of(e)))
+                best = e;
+        }
+        if (best == NULL)
+            return;
+        named[n] = (char *)culprit_of(best);
+        print_command(out, a, in, best, now_ns);
+    }
 }
 
 static void print_incident(FILE *out, struct arena *a, const struct incident *in,
@@ -155,8 +163,9 @@ static void print_incident(FILE *out, struct arena *a, const struct incident *in
     if (omitted > 0)
         (void)fprintf(out, INDENT "and %zu more; add '--format json' to see all\n", omitted);
     if (host_lost && problem_is_fault(in->worst))
-        (void)fprintf(out, INDENT
-                      "Requests that reached no proxy, as at a lost host, are not counted.\n");
+        (void)fprintf(out,
+                      INDENT "Requests that reached no proxy are not counted. Times count from "
+                             "when Skep noticed.\n");
 }
 
 void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *list)
@@ -165,9 +174,10 @@ void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *l
     const char *heading = "";
     size_t count = 0;
 
+    list = timeline_fold(a, list);
     for (size_t i = 0, end = 0; i < list->n_entries; i = end) {
         end = timeline_incident_end(list, i);
-        all[count++] = incident_of(a, list->entries + i, end - i);
+        all[count++] = incident_of(list->entries + i, end - i);
     }
     for (size_t i = 0; i < count; i++) {
         size_t ahead = 0; /* the worse incidents, and the later ones that are as bad */
@@ -176,7 +186,7 @@ void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *l
             ahead += all[k].worst->severity + (k > i) > all[i].worst->severity;
         if (ahead < INCIDENTS_MAX) {
             print_incident(out, a, &all[i], &heading);
-            print_command(out, a, &all[i], list->now);
+            print_commands(out, a, &all[i], list->now);
         }
     }
     (void)fputs(count > 0 ? "\n" : "\nNothing is recorded for that time.\n", out);

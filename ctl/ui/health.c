@@ -113,7 +113,7 @@ int ui_timeline(struct api_request *r, struct api_answer *a, struct err *e)
 
     if (rc < 0)
         return rc;
-    json_t *answer = timeline_json(r->c->arena, list);
+    json_t *answer = timeline_json(r->c->arena, timeline_fold(r->c->arena, list));
 
     (void)json_object_set_new(answer, "Now", ui_time(list->now));
     return api_answer_json(a, 200, answer);

@@ -6,6 +6,8 @@
 #include "common/hash.h"
 #include "common/text.h"
 
+enum { HANG_MS_MAX = 60 * 1000 }; /* a longer request may have been an upload or a stream */
+
 struct tally_route {
     struct tally_route *newer;
     uint64_t hash;
@@ -78,10 +80,14 @@ void tally_count(struct tally *t, const struct proxy_request *r)
     route->counts.stray += finding == HABIT_STRAY;
     route->last_ns = r->time_ns;
     if (finding != HABIT_USUAL || class == TRAFFIC_FAILED) {
-        if (route->failure_ns == 0) {
-            route->first_failure_ns = r->time_ns;
+        /* A visitor whose request hung has gone without an answer since its start. */
+        const int64_t began_ns =
+            r->time_ns - (int64_t)MIN(r->duration_ms, (uint32_t)HANG_MS_MAX) * 1000000;
+
+        if (route->failure_ns == 0)
             route->served_before = route->counts.served;
-        }
+        if (route->failure_ns == 0 || began_ns < route->first_failure_ns)
+            route->first_failure_ns = began_ns;
         route->failure_ns = r->time_ns;
         route->served_amid = route->counts.served - route->served_before;
     }

@@ -64,7 +64,7 @@ static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
         const Skep__Problem *p = list->open[i];
 
         (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p),
-                      problem_sentence(&c->arena, p),
+                      problem_headline(&c->arena, p),
                       text_format_ago(ago, MAX(list->now - p->started_at, 0)));
         if (i < detailed && p->detail[0] != '\0')
             (void)fprintf(c->out, "  %-9s %s\n", "", problem_safe(&c->arena, p->detail));
@@ -111,7 +111,7 @@ static void print_recent(struct ctl *c, const Skep__ProblemListResponse *list)
     if (list->n_recent > 0)
         (void)fprintf(c->out, "\nEnded in the last hour:\n");
     for (size_t i = 0; i < list->n_recent && i < RECENT_MAX; i++)
-        (void)fprintf(c->out, "  %s (ended %s)\n", problem_sentence(&c->arena, list->recent[i]),
+        (void)fprintf(c->out, "  %s (ended %s)\n", problem_headline(&c->arena, list->recent[i]),
                       text_format_ago(ago, MAX(list->now - list->recent[i]->ended_at, 0)));
     print_rest(c->out, list->n_recent, RECENT_MAX);
 }

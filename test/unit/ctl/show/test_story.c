@@ -57,7 +57,7 @@ TEST(a_lost_host_is_told_once_and_in_the_past)
     for (int i = 0; i < 20; i++)
         add(106, 9, arena_printf(&arena, "replicas-missing service s%d runs 0 of 1", i),
             i == 7 ? "what.severity=CRITICAL" : "");
-    HAS(tell(), "(CET)\n  01:01:45  node m1 was down for 40s\n"
+    HAS(tell(), "(CET)\n  01:01:40  node m1 was down for 45s\n"
                 "  01:01:46  service s7 ran 0 of 1 for 9s; also affected: s0, s1, s2 and 16 more\n"
                 "            Requests that reached no proxy");
 }
@@ -75,6 +75,18 @@ TEST(the_command_ends_with_the_last_crash)
     HAS(text, "--since 1970-01-01T00:04:02Z --until 1970-01-01T00:05:02Z api\n");
     LACKS(text, "twice");
     LACKS(text, "\033");
+}
+
+TEST(each_cause_of_one_incident_gets_a_command)
+{
+    add(100, 0, "task-crashed service api crashed", "type=CRASH");
+    add(101, 5, "replicas-missing service api runs 0 of 1", "");
+    add(110, 0, "memory-kill service worker x", "type=MEMORY_KILL");
+    const char *text = tell();
+
+    HAS(text, "00:01:41Z api\n");
+    HAS(text, "00:01:51Z worker\n");
+    LACKS(text, "30 api");
 }
 
 TEST(neither_long_problems_nor_traffic_join_incidents)

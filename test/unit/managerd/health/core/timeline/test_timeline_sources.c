@@ -21,6 +21,7 @@ static struct sources sources;
 static struct timeline *timeline;
 static Skep__NodeHealth *health; /* of n1 */
 static struct tally tallies[2];
+static uint32_t request_ms;
 static bool unheard; /* no leader takes events and reports */
 
 static const Skep__NodeHealth *heartbeat(void *ctx, const char *node_id, uint64_t *ret_heard_ms)
@@ -231,6 +232,7 @@ static void visit(int seconds, unsigned failing_percent)
         CLEANUP_ARENA struct arena a = { 0 };
         const int64_t step = (f.wall_ns += 100 * TEXT_NS_PER_MS) / (100 * TEXT_NS_PER_MS) % 25;
         const struct proxy_request r = { .time_ns = f.wall_ns,
+                                         .duration_ms = request_ms,
                                          .service_id = "s1",
                                          .route_name = "a.test",
                                          .route_path = "",
@@ -269,6 +271,17 @@ TEST_LOOP(a_short_outage_has_its_times_also_if_reported_late, 0, 10)
     ck_assert_int_eq(e->lasted, 2900 * TEXT_NS_PER_MS);
     ck_assert_uint_eq(e->counts[0]->failed, 30);
     ck_assert_uint_le(e->counts[0]->requests, 32);
+}
+
+TEST(requests_that_hang_fail_from_their_start)
+{
+    visit(20, 0);
+    request_ms = 30000;
+    f.wall_ns += request_ms * TEXT_NS_PER_MS;
+    visit(3, 100);
+    request_ms = 0;
+    visit(10, 0);
+    ck_assert_int_eq(only("requests-failed", "shop_web")->lasted, 32900 * TEXT_NS_PER_MS);
 }
 
 TEST(an_outage_outlasts_a_leader)
