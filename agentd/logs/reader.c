@@ -63,6 +63,7 @@ static void erase(struct kept_reader *r, struct log_shelf *s)
     }
     for (size_t i = 0; i < r->live_count; i++) {
         mark.origin = r->live[i]->origin;
+        note(r, &mark);
         (void)log_shelf_mark(s, PIECE_ERASED, mark, &r->error);
     }
     if (r->live_count > 0 && r->error.code == 0 && folder_sync(s->folder, &r->error) < 0)

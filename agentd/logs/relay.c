@@ -367,6 +367,22 @@ static struct kept_reader *kept_new(struct subscription *s)
     return r;
 }
 
+/* The containers of a removed service go on writing while they stop. */
+static bool erases_too_soon(const struct subscription *s)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct task_table *t = &s->rl->ag->table;
+
+    for (size_t i = 0; s->m->kept->erase && s->m->until != 0 && i < t->count; i++) {
+        const struct task_entry *en = t->entries[i];
+
+        if (en->assignment != NULL && !task_is_terminal(en->task.state) &&
+            piece_is_selected(s->m->kept, keeper_origin(en->assignment, &a)))
+            return true;
+    }
+    return false;
+}
+
 /* Tells whether the answer depends on a copy, which it hurries, or on tasks not yet known. */
 static bool kept_is_early(const struct subscription *s)
 {
@@ -380,7 +396,7 @@ static bool kept_is_early(const struct subscription *s)
             return true;
         }
     }
-    return !s->rl->ag->table.complete;
+    return !s->rl->ag->table.complete || erases_too_soon(s);
 }
 
 static void kept_read_on(struct subscription *s)
@@ -396,7 +412,9 @@ static void kept_read_on(struct subscription *s)
         subscription_plan(s, RELAY_GATHER_MS);
         if (s->waited_ms < RELAY_COPIES_MS)
             return;
-        plain_format(s->error, sizeof(s->error), "some logs are still being copied; try again");
+        plain_format(s->error, sizeof(s->error), "%s",
+                     erases_too_soon(s) ? "a container is still stopping"
+                                        : "some logs are still being copied; try again");
     }
     if (s->kept == NULL)
         s->kept = kept_new(s);

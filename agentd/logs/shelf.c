@@ -140,11 +140,11 @@ static void load(struct log_shelf *s)
         uint8_t head[PIECE_HEAD_BYTES_MAX];
         struct piece p = { 0 };
         ssize_t size = fd_read(fd, head, sizeof(head));
+        bool is_whole = size > 0 && piece_decode(head, (size_t)size, &p) > 0;
 
-        if (size > 0 && piece_decode(head, (size_t)size, &p) > 0 &&
-            text_parse_u64(d->d_name, &p.number, NULL) == 0)
+        if (text_parse_u64(d->d_name, &p.number, NULL) == 0 && is_whole)
             insert(s, p);
-        else
+        else if (size >= 0) /* an error of the moment is no reason to delete it */
             (void)unlinkat(dirfd(dir), d->d_name, 0);
         s->last_number = MAX(s->last_number, p.number);
         free(p.origin);

@@ -6,13 +6,12 @@
 
 #include "common/hash.h"
 #include "common/id.h"
-#include "common/text.h"
+#include "common/model/kept_logs.h"
 #include "ctl/client/log_details.h"
 #include "ctl/client/objects.h"
 #include "ctl/show/terminal.h"
 
 enum { SOURCES_MAX = 10000 }; /* tasks whose labels are remembered */
-#define KEPT_NS (TEXT_NS_PER_S * 7 * 24 * 3600)
 
 struct source {
     const char *task_id, *label;
@@ -80,10 +79,10 @@ static void print_start(struct log_lines *l, const Skep__LogMessage *first)
     char time[TEXT_TIME_MAX];
 
     l->has_begun = true;
-    if (!l->sorted || q->tail == 0 ||
+    if (!l->sorted || q->tail == 0 || output_is_discarded(l->c->out) ||
         (streams_are_merged(l->c) && (q->kept == NULL || l->no_label || first == NULL)))
         return;
-    if (q->kept != NULL && oldest_ns < l->c->now_ns - KEPT_NS)
+    if (q->kept != NULL && oldest_ns < l->c->now_ns - KEPT_AGE_NS_MAX)
         hint = "; logs of removed containers are kept for a week only";
     if (first == NULL)
         (void)fprintf(l->c->err, "No lines were found%s.\n", hint);
@@ -143,7 +142,7 @@ int log_lines_print(struct log_lines *l, bool *ret_done, struct err *e)
     }
     for (size_t i = 0; i < r->n_messages; i++)
         (void)source_of(l, r->messages[i]); /* may call the manager, so not in the pause */
-    for (size_t i = 0; i < r->n_notes; i++)
+    for (size_t i = 0; i < r->n_notes && !(l->no_label && streams_are_merged(l->c)); i++)
         (void)fprintf(l->c->err, "%s\n", terminal_line(&scratch, r->notes[i]));
     for (size_t i = 0; i < r->n_warnings; i++) {
         if (strings_has(&l->warned, r->warnings[i]))
@@ -185,19 +184,23 @@ void log_lines_deinit(struct log_lines *l)
     arena_deinit(&l->arena);
 }
 
-int kept_logs_ask(struct ctl *c, Skep__KeptLogSelector *selector, struct kept_logs *ret,
-                  struct err *e)
+int kept_logs_ask(struct ctl *c, Skep__KeptLogSelector *selector, bool is_removed,
+                  struct kept_logs *ret, struct err *e)
 {
     struct log_lines l = { .c = c, .request = SKEP__LOGS_OPEN_REQUEST__INIT }; /* its tail is 0 */
     const Skep__LogsReadResponse *r = NULL;
     struct kept_logs kept = { 0 };
 
     l.request.kept = selector;
+    l.request.until = is_removed ? INT64_MAX : 0;
     int rc = log_lines_open(&l, LOG_LINES_WAIT_MS, e);
 
     while (rc == 0 && (r == NULL || !r->done) && (rc = log_reader_next(l.reader, &r, e)) == 0) {
         for (size_t i = 0; i < r->n_kept; i++)
             kept.bytes += r->kept[i]->bytes;
+        kept.known |= r->n_kept > 0;
+        for (size_t i = 0; selector->erase && i < r->n_notes; i++)
+            (void)fprintf(c->err, "Not asked: %s\n", terminal_line(&c->arena, r->notes[i]));
         for (size_t i = 0; i < (selector->erase ? r->n_warnings : r->n_notes); i++)
             strings_add(&c->arena, &kept.faults,
                         terminal_line(&c->arena, selector->erase ? r->warnings[i] : r->notes[i]));
@@ -212,7 +215,7 @@ bool kept_logs_exist(struct ctl *c, Skep__KeptLogSelector *selector)
 {
     struct kept_logs kept = { 0 };
     struct err e = { 0 };
-    int rc = kept_logs_ask(c, selector, &kept, &e);
+    int rc = kept_logs_ask(c, selector, false, &kept, &e);
 
     /* These two come from an older leader, and for another deployer's stack. */
     if (rc < 0 && rc != -ERR_INVALID && rc != -ERR_NOT_FOUND)

@@ -32,11 +32,13 @@ void log_lines_deinit(struct log_lines *l);
 
 struct kept_logs {
     uint64_t bytes;
+    bool known;            /* a host had a log or a container of that name */
     struct strings faults; /* of hosts that could not answer */
 };
-/* Asks all hosts what they keep. With selector->erase, they delete it. */
-int kept_logs_ask(struct ctl *c, Skep__KeptLogSelector *selector, struct kept_logs *ret,
-                  struct err *e) MUST_CHECK;
+/* Asks all hosts what they keep. With selector->erase, they delete it; with is_removed, only once
+ * their containers have stopped. */
+int kept_logs_ask(struct ctl *c, Skep__KeptLogSelector *selector, bool is_removed,
+                  struct kept_logs *ret, struct err *e) MUST_CHECK;
 /* Tells whether a host has such logs. If none has, names those that could not answer. */
 bool kept_logs_exist(struct ctl *c, Skep__KeptLogSelector *selector);
 

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/text.h"
+#include "common/model/kept_logs.h"
 #include "common/text_list.h"
 
 #define INDENT "            "
@@ -70,6 +70,23 @@ static enum blame { NONE, BYSTANDER, VICTIM, CHANGED, DIED } blame_of(const Skep
     return e->n_services == 1 && !TIMELINE_IS(e, FAILED_REQUESTS) ? CHANGED : BYSTANDER;
 }
 
+/* A release is a culprit only for a fault of its own project that follows it. May return NULL. */
+static const Skep__Problem *fault_of(const struct incident *in, const Skep__TimelineEntry *e)
+{
+    if (!TIMELINE_IS(e, RELEASE) || problem_is_fault(e->what))
+        return e->what;
+    for (size_t i = 0; i < in->count && strcmp(e->what->code, "deployed") == 0; i++) {
+        const Skep__Problem *p = in->at[i]->what;
+        const int64_t after_ns = p->started_at - e->what->started_at;
+
+        if (problem_is_fault(p) && after_ns >= 0 && after_ns < LOG_S * TEXT_NS_PER_S &&
+            (e->stack[0] != '\0' ? strcmp(e->stack, in->at[i]->stack)
+                                 : strcmp(e->what->id, p->id)) == 0)
+            return p;
+    }
+    return NULL;
+}
+
 static const char *culprit_of(const Skep__TimelineEntry *e)
 {
     const bool has_suspect = TIMELINE_IS(e, PROBLEM) && e->n_services > 1;
@@ -83,13 +100,13 @@ static void print_command(FILE *out, struct arena *a, const struct incident *in,
     char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
 
     /* A release precedes the lines that matter, and a lasting fault shows in its first seconds. */
-    const Skep__Problem *p = TIMELINE_IS(e, RELEASE) ? in->worst : e->what;
+    const Skep__Problem *p = fault_of(in, e);
     int64_t end_s = (p->ended_at != 0 ? p->ended_at : now_ns) / TEXT_NS_PER_S + 1;
     const bool died = blame_of(e) == DIED; /* if not, its last lines may be hours old */
 
     if (!died)
         end_s = MIN(end_s, p->started_at / TEXT_NS_PER_S + 5);
-    if (now_ns / TEXT_NS_PER_S - end_s < 7 * (int64_t)DAY_S) /* hosts keep no older logs */
+    if (now_ns - end_s * TEXT_NS_PER_S < KEPT_AGE_NS_MAX)
         (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s%s\n",
                       text_format_time(since, (end_s - (died ? LOG_S : DAY_S)) * TEXT_NS_PER_S),
                       text_format_time(until, end_s * TEXT_NS_PER_S), died ? "" : "-n 30 ",
@@ -115,8 +132,7 @@ static void print_commands(FILE *out, struct arena *a, const struct incident *in
             const Skep__TimelineEntry *e = in->at[i];
 
             if (blame_of(e) > (n == 0 ? NONE : BYSTANDER) && is_likelier(e, best) &&
-                (!TIMELINE_IS(e, RELEASE) || problem_is_fault(in->worst)) &&
-                !text_list_has(named, n, culprit_of(e)))
+                fault_of(in, e) != NULL && !text_list_has(named, n, culprit_of(e)))
                 best = e;
         }
         if (best == NULL)
@@ -126,28 +142,49 @@ static void print_commands(FILE *out, struct arena *a, const struct incident *in
     }
 }
 
+static int weight_of(const Skep__TimelineEntry *e)
+{
+    if (TIMELINE_IS(e, FAILED_REQUESTS) || TIMELINE_IS(e, FAILOVER))
+        return 4;
+    if (problem_is_fault(e->what))
+        return TIMELINE_IS(e, CRASH) ? 2 : 3;
+    return !TIMELINE_IS(e, RELEASE);
+}
+
+/* A long incident keeps its weightiest lines, and the earlier ones among equals. */
+static bool has_room(const struct incident *in, const char **lines, size_t index)
+{
+    size_t ahead = 0;
+
+    for (size_t i = 0; i < in->count; i++)
+        ahead += lines[i] != NULL && weight_of(in->at[i]) + (i < index) > weight_of(in->at[index]);
+    return ahead < LINES_MAX;
+}
+
 static void print_incident(FILE *out, struct arena *a, const struct incident *in,
                            const char **heading)
 {
-    size_t lines = 0, omitted = 0;
+    const char **lines = arena_array(a, in->count, sizeof(*lines));
+    size_t omitted = 0;
     bool host_lost = false;
     char day[TEXT_TIME_MAX];
 
     (void)fputc('\n', out);
+    for (size_t i = 0; i < in->count; i++)
+        lines[i] = line_of(a, in, i);
     for (size_t i = 0; i < in->count; i++) {
         const Skep__TimelineEntry *e = in->at[i];
-        const char *line = line_of(a, in, i);
+        const char *line = lines[i];
         struct tm t = { 0 };
 
         (void)localtime_r(&(time_t){ e->what->started_at / TEXT_NS_PER_S }, &t);
         host_lost |= TIMELINE_IS(e, ADDRESS) || TIMELINE_IS(e, VERDICT) ||
                      strcmp(e->what->code, "node-down") == 0 ||
                      strncmp(e->what->code, "tasks-", 6) == 0;
-        if (line == NULL || lines >= LINES_MAX + (TIMELINE_IS(e, FAILED_REQUESTS) ? 3u : 0)) {
+        if (line == NULL || !has_room(in, lines, i)) {
             omitted += line != NULL;
             continue;
         }
-        lines++;
         if (strftime(day, sizeof(day), "%a %F (%Z)", &t) > 0 && strcmp(day, *heading) != 0) {
             *heading = arena_strdup(a, day);
             (void)fprintf(out, "%s\n", day);

@@ -2,6 +2,7 @@
 
 #include <stdbool.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 
 #include "common/assert.h"
@@ -159,4 +160,12 @@ ProtobufCMessage *terminal_lines(struct arena *a, const ProtobufCMessage *m)
 
     make_lines(a, copy);
     return copy;
+}
+
+bool output_is_discarded(FILE *out)
+{
+    struct stat own, null;
+
+    return fstat(fileno(out), &own) == 0 && S_ISCHR(own.st_mode) && stat("/dev/null", &null) == 0 &&
+           own.st_rdev == null.st_rdev;
 }

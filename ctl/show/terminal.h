@@ -4,6 +4,7 @@
 #ifndef SKEP_CTL_SHOW_TERMINAL_H
 #define SKEP_CTL_SHOW_TERMINAL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 
@@ -14,6 +15,8 @@
 /* Returns a stream that escapes what is written to it and forwards it to `terminal`. Closing the
  * stream leaves `terminal` open. */
 FILE *terminal_stream(FILE *terminal);
+/* Tells whether `out` is /dev/null, as in a cron job, which would mail any remark. */
+bool output_is_discarded(FILE *out);
 /* Prints a log line, escaped but with its colours. The caller writes the newline. */
 void terminal_put_log(FILE *terminal, const void *line, size_t size);
 

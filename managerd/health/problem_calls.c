@@ -191,6 +191,7 @@ static char *advice_on_logs(struct incoming *in)
     const struct core_env env = replica_env(calls_of(in)->replica);
     struct access who;
     size_t count = 0;
+    const char *old = NULL;
 
     if (level_of_cluster(env.store) < LEVEL_7 ||
         calls_check_rights(in, &who, &(struct err){ 0 }) < 0 || who.role != ACCESS_ADMIN)
@@ -199,17 +200,22 @@ static char *advice_on_logs(struct incoming *in)
         const Skep__NodeHealth *h = env.heartbeat(env.dispatcher_ctx, n->id, &(uint64_t){ 0 });
 
         count += h != NULL ? h->unbounded_logs : 0;
+        if (h != NULL && n->description != NULL && n->description->feature_level < LEVEL_7)
+            old = object_name(&n->base);
     }
     int64_t limit = store_cluster(env.store)->spec->log_limit;
 
+    if (old != NULL && limit > 0)
+        return arena_printf(&in->arena, "The agent of %.80s ignores the log limit; upgrade it.",
+                            old);
     if (count == 0 || limit < 0)
         return NULL;
-    return arena_printf(&in->arena, "%zu running %s can fill a disk. %s", count,
-                        count == 1 ? "container's log" : "containers' logs",
-                        limit > 0
-                            ? "A container gets the cluster's log limit when it is next replaced."
-                            : "Run 'ctl cluster update --log-limit 250MB', which restarts nothing; "
-                              "'--log-limit none' ends this notice.");
+    return arena_printf(
+        &in->arena, "%s%zu running %s can fill a disk. %s", old != NULL ? "At least " : "", count,
+        count == 1 ? "container's log" : "containers' logs",
+        limit > 0 ? "A container gets the cluster's log limit when it is next replaced."
+                  : "Run 'ctl cluster update --log-limit 250MB', which restarts nothing; "
+                    "'--log-limit none' ends this notice.");
 }
 
 void problem_list_call(struct incoming *in)

@@ -33,7 +33,8 @@ up bad m1 >/dev/null 2>&1
 eventually 60 "a bad one crashes on another host" crashed
 check "the correction" up third w1
 eventually 30 "without a time, the crashed containers are gone" shows 'first third' logs
-says "and a remark names --since" 'begin at 20.*--since' lab exec m1 sh -c 'ctl compose -p shop logs >/dev/null'
+says "and a remark names --since" 'begin at 20.*--since' lab exec m1 sh -c 'ctl compose -p shop logs | wc -l'
+prints_nothing "but not to a cron job" lab exec m1 sh -c 'ctl compose -p shop logs 2>&1 >/dev/null'
 check "a time brings all versions in order" shows 'first bad third' logs --since 1h
 same "--tail counts the kept logs together" 'first bad third' "$(logs --since 1h --tail 1 | xargs)"
 check "and ends at --until" shows first ctl service logs --raw --until "$between" --tail 1 shop_web
@@ -81,8 +82,17 @@ lab stop w1 agentd
 refuses "deleting names a host that is down" 'may remain.*node w1' as_user ci service prune-logs shop_web
 lab start w1 agentd && lab settle
 eventually 20 "whose lines remain" shows 'first third' logs --since 1h
-says "with a remark" 'were deleted' logs --since 1h
+says "with a remark" 'were deleted' ctl compose -p shop logs --since 1h
 check "until it is repeated" as_user ci service prune-logs shop_web
 prints_nothing "then nothing is left" logs --since 1h
 says "the audit log has it" 'ci .*service prune-logs +shop_web' ctl audit
+
+check "a service that writes while it stops" ctl service create --no-resolve-image --name leak --stop-grace-period 3s \
+    busybox sh -c 'while echo password; do sleep 0.2; done'
+check "is removed and pruned at once" lab exec m1 sh -c 'ctl service rm leak && ctl service prune-logs leak'
+sleep 4
+refuses "and leaves no line" 'no such task or service' ctl service logs --since 1h leak
+
+check "a host is removed" ctl node rm --force w1
+eventually 10 "readers hear of its logs" lab exec m1 sh -c 'ctl service logs --since 1h shop_web 2>&1 | grep "w1 was removed"'
 finish

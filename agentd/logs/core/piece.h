@@ -3,10 +3,9 @@
 #ifndef SKEP_AGENTD_LOGS_CORE_PIECE_H
 #define SKEP_AGENTD_LOGS_CORE_PIECE_H
 
-#include "common/text.h"
+#include "common/model/kept_logs.h"
 #include "proto/dispatcher.pb-c.h"
 
-#define KEPT_AGE_NS_MAX (TEXT_NS_PER_S * 7 * 24 * 3600)
 enum { PIECE_HEAD_BYTES_MAX = 2048, PIECE_BODY_BYTES_MAX = 1 << 20, PIECE_LINE_HEAD_BYTES = 17 };
 
 /* All kinds but the first are marks, which have no lines. */

@@ -162,16 +162,18 @@ static int prune_logs(struct ctl *c, const char *ref, struct err *e)
 
     selector.erase = true;
     LIST_ADD(&c->arena, selector.n_service_names, selector.service_names, (char *)name);
-    int rc = kept_logs_ask(c, &selector, &kept, e);
+    int rc = kept_logs_ask(c, &selector, !exists, &kept, e);
 
     if (rc < 0)
         return rc;
-    if (!exists && kept.bytes == 0 && kept.faults.count == 0)
+    if (!exists && !kept.known && kept.faults.count == 0)
         return err_set(e, ERR_NOT_FOUND, "no service and no kept logs have the name %.80s", name);
     (void)fprintf(c->out, "%s: deleted %s of kept logs\n", name,
                   text_format_bytes(size, (int64_t)kept.bytes));
     if (exists)
-        (void)fprintf(c->err, "The logs of its existing containers stay, also of ended ones.\n");
+        (void)fprintf(c->err,
+                      "The logs of its existing containers stay, also of ended ones. To delete "
+                      "those too, remove the service and repeat this.\n");
     if (kept.faults.count > 0)
         return err_set(e, ERR_UNAVAILABLE, "logs of %.80s may remain, so repeat this later: %s",
                        name, strings_join(&c->arena, &kept.faults, "; "));

@@ -503,9 +503,13 @@ static void print_encryption_range(struct ctl *c, const Skep__ClusterSpec *s)
     (void)fprintf(c->out, "'ctl network inspect' shows the ports of each.\n");
 }
 
-static int apply_log_limit(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
+static int apply_log_limit(struct ctl *c, Skep__Cluster *cluster, struct err *e)
 {
     const char *text = flags_string(c->flags, "log-limit");
+    Skep__ClusterSpec *s = cluster->spec;
+
+    if (cluster->feature_level < LEVEL_7) /* an older leader would store it without effect */
+        return err_set(e, ERR_UNSUPPORTED, "--log-limit needs feature level 7; see 'ctl info'");
 
     if (strcmp(text, "none") == 0)
         s->log_limit = -1;
@@ -543,7 +547,7 @@ static int swarm_update(struct ctl *c)
         if (rc == 0)
             rc = apply_log_driver(c, cluster->spec, &e);
         if (rc == 0 && flags_given(c->flags, "log-limit"))
-            rc = apply_log_limit(c, cluster->spec, &e);
+            rc = apply_log_limit(c, cluster, &e);
         if (rc == 0)
             rc = apply_https_settings(c, cluster->spec, &e);
         if (rc == 0)

@@ -8,6 +8,7 @@
 #include "ctl/ops/problems.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/show/story.h"
+#include "ctl/show/terminal.h"
 #include "ctl/show/output.h"
 
 enum { EXIT_FAULTY = 2, EXIT_UNSURE = 3 };
@@ -161,7 +162,7 @@ static int system_status(struct ctl *c)
         else
             print_recent(c, list);
         (void)fflush(c->out);
-        for (size_t i = 0; i < list->n_advice; i++)
+        for (size_t i = 0; i < list->n_advice && !output_is_discarded(c->out); i++)
             (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, list->advice[i]));
     }
     return rc != 0 ? rc : exit_status(list);

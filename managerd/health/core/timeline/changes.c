@@ -127,7 +127,7 @@ static const Skep__HistoryEntry *revision_at(const Skep__History *h, int64_t at_
 }
 
 /* The changes of one command share a revision of their stack, and so an entry. */
-static void on_spec(struct sources *s, const Skep__Service *service)
+static void on_spec(struct sources *s, const Skep__Service *service, bool restarts)
 {
     const char *stack = revisions_stack_name(service->spec);
     const Skep__HistoryEntry *own =
@@ -139,7 +139,10 @@ static void on_spec(struct sources *s, const Skep__Service *service)
         return;
     const bool failed = own->cause == CAUSE(AUTOMATIC_ROLLBACK);
     const bool back = failed || own->cause == CAUSE(ROLLBACK) || r->cause == CAUSE(ROLLBACK);
-    const char *verb = back ? "rolled back" : r->scaling ? "scaled" : "deployed";
+    const char *verb = back         ? "rolled back"
+                       : r->scaling ? "scaled"
+                       : restarts   ? "restarted"
+                                    : "deployed";
     Skep__TimelineEntry *e = source_entry(
         s, ENTRY(RELEASE), back ? "rolled-back" : "deployed", service,
         WORDS(s, "was %s%s%.64s (revision %" PRIu64 "%s%s)", verb,
@@ -149,6 +152,11 @@ static void on_spec(struct sources *s, const Skep__Service *service)
     if (failed && service->update_status != NULL)
         e->what->detail = source_sentence(s, service->update_status->message);
     source_join(s, of_project(e), r->created_at);
+}
+
+static bool is_stopped(const Skep__Service *service)
+{
+    return service->run_state == SKEP__RUN_STATE__RUN_STOPPED;
 }
 
 static void on_service(struct sources *s, const Skep__Service *before, const Skep__Service *after)
@@ -164,7 +172,15 @@ static void on_service(struct sources *s, const Skep__Service *before, const Ske
             e->what->summary = (char *)"had services removed";
         source_join(s, of_project(e), s->at_ns - SOURCE_MINUTE_NS);
     } else if (before == NULL || before->meta->spec_version != after->meta->spec_version) {
-        on_spec(s, after);
+        on_spec(s, after,
+                before != NULL &&
+                    after->spec->task->restart_count > before->spec->task->restart_count);
+    } else if (is_stopped(before) != is_stopped(after)) {
+        const char *code = is_stopped(after) ? "stopped" : "started";
+        Skep__TimelineEntry *e =
+            source_entry(s, ENTRY(RELEASE), code, after, WORDS(s, "was %s", code));
+
+        source_put(s, e);
     } else if (service_update_has_failed(after) && !service_update_has_failed(before)) {
         Skep__TimelineEntry *e = source_entry(s, ENTRY(RELEASE), "update-paused", after,
                                               service_in_rollback(after) ? "had its rollback paused"
@@ -221,6 +237,8 @@ void sources_on_event(void *sources, const struct store_event *ev)
         on_service(s, before, after);
     else if (ev->kind == SKEP__KIND__KIND_TASK && before != NULL)
         source_on_task(s, before, after);
+    else if (ev->kind == SKEP__KIND__KIND_NODE && after == NULL)
+        source_put(s, source_entry(s, ENTRY(MOVE), "node-removed", before, "was removed"));
     else if (before == NULL || after == NULL)
         return;
     else if (ev->kind == SKEP__KIND__KIND_NODE)

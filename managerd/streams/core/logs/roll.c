@@ -3,8 +3,10 @@
 #include <uthash.h>
 
 #include "common/message.h"
+#include "common/model/kept_logs.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
+#include "managerd/store/each.h"
 #include "managerd/streams/core/logs/selection.h"
 
 enum { WARNINGS_MAX = 16 };
@@ -177,6 +179,18 @@ static void expect_host(struct log_roll *r, const struct core_env *env, const Sk
         log_roll_warn(r, n->id, n, obstacle);
 }
 
+/* Only the timeline knows of the hosts that have taken their kept logs with them. */
+static void name_removed_hosts(struct log_roll *r, const struct core_env *env)
+{
+    const int64_t since_ns = MAX(r->request->since, env->wall_ns - KEPT_AGE_NS_MAX);
+
+    EACH_OBJECT (Skep__TimelineEntry, e, env->store, SKEP__KIND__KIND_TIMELINE_ENTRY) {
+        if (e->what != NULL && e->what->started_at > since_ns &&
+            strcmp(e->what->code, "node-removed") == 0)
+            say(r, true, "node", e->what->name, "was removed from the cluster");
+    }
+}
+
 void log_roll_init(struct log_roll *r, const Skep__LogsOpenRequest *request,
                    const struct core_env *env)
 {
@@ -204,6 +218,8 @@ void log_roll_init(struct log_roll *r, const Skep__LogsOpenRequest *request,
     for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(env->store, o))
         expect_host(r, env, (const Skep__Node *)o);
+    if (request->kept != NULL)
+        name_removed_hosts(r, env);
 }
 
 void log_roll_deinit(struct log_roll *r)

@@ -89,6 +89,17 @@ TEST(each_cause_of_one_incident_gets_a_command)
     LACKS(text, "30 api");
 }
 
+TEST(routine_deployments_neither_hide_a_fault_nor_take_its_blame)
+{
+    for (int i = 0; i < 30; i++)
+        add(100 + i, 0, "deployed service blog was deployed", "type=RELEASE what.severity=NOTICE");
+    add(140, 20, "node-down node w1 is down", "");
+    const char *text = tell();
+
+    HAS(text, "w1 was down");
+    LACKS(text, "Logs:");
+}
+
 TEST(neither_long_problems_nor_traffic_join_incidents)
 {
     add(100, 9000, "changes-stalled cluster c cannot store changes", "");
