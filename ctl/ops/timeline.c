@@ -8,7 +8,7 @@
 #include "common/text.h"
 
 #define QUIET_NS (60 * TEXT_NS_PER_S)  /* so long a pause ends an incident */
-#define BRIEF_NS (600 * TEXT_NS_PER_S) /* what lasts longer does not keep its incident open */
+#define BRIEF_NS (120 * TEXT_NS_PER_S) /* what lasts longer does not keep its incident open */
 
 int timeline_get(struct context *c, const Skep__TimelineListRequest *request,
                  const Skep__TimelineListResponse **ret, struct err *e)
@@ -122,7 +122,7 @@ static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
         if (strcmp(by->what->code, pairs[i][0]) == 0 && strcmp(e->what->code, pairs[i][1]) == 0)
             return true;
     }
-    return TIMELINE_IS(by, VERDICT) && strcmp(e->what->code, "node-unfit") == 0;
+    return strncmp(by->what->code, "unfit", 5) == 0 && strcmp(e->what->code, "node-unfit") == 0;
 }
 
 /* A host is declared down some time after it fell silent, but it was away for all of that time. */
@@ -165,8 +165,12 @@ const Skep__TimelineListResponse *timeline_fold(struct arena *a,
 
         while (by < end && !covers(at[by], at[i]))
             by++;
-        if (by == end)
+        if (by == end) {
             LIST_ADD(a, count, kept, at[i]);
+        } else if (TIMELINE_IS(at[by], FAILED_REQUESTS) && at[i]->n_services > at[by]->n_services) {
+            at[by]->services = at[i]->services; /* the problem knows the suspects */
+            at[by]->n_services = at[i]->n_services;
+        }
     }
     all->entries = kept;
     all->n_entries = count;

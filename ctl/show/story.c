@@ -12,7 +12,8 @@ enum {
     INCIDENTS_MAX = 10,
     LINES_MAX = 20,
     NAMES_MAX = 3,
-    COMMANDS_MAX = 4,
+    COMMANDS_MAX = 6,
+    BURST_S = 15,
     LOG_S = 60,
     DAY_S = 24 * 3600
 };
@@ -35,17 +36,34 @@ static struct incident incident_of(Skep__TimelineEntry **at, size_t count)
     return in;
 }
 
-/* The line of the worst problem of a code names the others, for which this returns NULL. */
+/* Finds the entries around `index` that began at about one time. */
+static void find_burst(const struct incident *in, size_t index, size_t *ret_first, size_t *ret_end)
+{
+    *ret_first = 0;
+    for (*ret_end = 1; *ret_end < in->count; ++*ret_end) {
+        if (in->at[*ret_end]->what->started_at - in->at[*ret_first]->what->started_at <=
+            BURST_S * TEXT_NS_PER_S)
+            continue;
+        if (*ret_end > index)
+            return;
+        *ret_first = *ret_end;
+    }
+}
+
+/* In a burst, the line of the worst problem of a code names the others, for which this returns
+ * NULL. */
 static const char *line_of(struct arena *a, const struct incident *in, size_t index)
 {
     const Skep__TimelineEntry *e = in->at[index];
     const char *names = "";
-    size_t others = 0;
+    size_t others = 0, first, end;
 
-    for (size_t i = 0; i < in->count; i++) {
+    find_burst(in, index, &first, &end);
+    for (size_t i = first; i < end; i++) {
         const Skep__Problem *p = in->at[i]->what;
 
-        if (!TIMELINE_IS(e, PROBLEM) || strcmp(p->code, e->what->code) != 0 || i == index)
+        if (!TIMELINE_IS(e, PROBLEM) || strcmp(p->code, e->what->code) != 0 || i == index ||
+            (p->ended_at == 0) != (e->what->ended_at == 0))
             continue;
         if (p->severity > e->what->severity || (p->severity == e->what->severity && i < index))
             return NULL;
@@ -59,15 +77,15 @@ static const char *line_of(struct arena *a, const struct incident *in, size_t in
 }
 
 /* Says how likely the logs of an entry's service are to show the cause. */
-static enum blame { NONE, BYSTANDER, VICTIM, CHANGED, DIED } blame_of(const Skep__TimelineEntry *e)
+static enum blame { NONE, VICTIM, CHANGED, DIED } blame_of(const Skep__TimelineEntry *e)
 {
     if (e->n_services == 0)
         return NONE;
     if (TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL))
         return DIED;
-    if (TIMELINE_IS(e, PROBLEM))
+    if (TIMELINE_IS(e, PROBLEM) || TIMELINE_IS(e, FAILED_REQUESTS))
         return problem_is_fault(e->what) ? VICTIM : NONE;
-    return e->n_services == 1 && !TIMELINE_IS(e, FAILED_REQUESTS) ? CHANGED : BYSTANDER;
+    return e->n_services == 1 || problem_is_fault(e->what) ? CHANGED : VICTIM;
 }
 
 /* A release is a culprit only for a fault of its own project that follows it. May return NULL. */
@@ -87,14 +105,19 @@ static const Skep__Problem *fault_of(const struct incident *in, const Skep__Time
     return NULL;
 }
 
-static const char *culprit_of(const Skep__TimelineEntry *e)
+/* Returns the entry's next service that has no command yet, or NULL. Where requests fail, the
+ * suspects follow the service in front. */
+static char *culprit_of(const Skep__TimelineEntry *e, char **named, size_t count)
 {
-    const bool has_suspect = TIMELINE_IS(e, PROBLEM) && e->n_services > 1;
-
-    return e->services[has_suspect ? 1 : 0];
+    for (size_t i = !TIMELINE_IS(e, RELEASE) && e->n_services > 1;
+         i < MIN(e->n_services, (size_t)NAMES_MAX); i++) {
+        if (!text_list_has(named, count, e->services[i]))
+            return e->services[i];
+    }
+    return NULL;
 }
 
-static void print_command(FILE *out, struct arena *a, const struct incident *in,
+static void print_command(FILE *out, const char *service, const struct incident *in,
                           const Skep__TimelineEntry *e, int64_t now_ns)
 {
     char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
@@ -110,7 +133,7 @@ static void print_command(FILE *out, struct arena *a, const struct incident *in,
         (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s%s\n",
                       text_format_time(since, (end_s - (died ? LOG_S : DAY_S)) * TEXT_NS_PER_S),
                       text_format_time(until, end_s * TEXT_NS_PER_S), died ? "" : "-n 30 ",
-                      problem_safe(a, culprit_of(e)));
+                      service);
 }
 
 static bool is_likelier(const Skep__TimelineEntry *e, const Skep__TimelineEntry *than)
@@ -131,24 +154,26 @@ static void print_commands(FILE *out, struct arena *a, const struct incident *in
         for (size_t i = 0; i < in->count; i++) {
             const Skep__TimelineEntry *e = in->at[i];
 
-            if (blame_of(e) > (n == 0 ? NONE : BYSTANDER) && is_likelier(e, best) &&
-                fault_of(in, e) != NULL && !text_list_has(named, n, culprit_of(e)))
+            if (blame_of(e) != NONE && is_likelier(e, best) && fault_of(in, e) != NULL &&
+                culprit_of(e, named, n) != NULL)
                 best = e;
         }
         if (best == NULL)
             return;
-        named[n] = (char *)culprit_of(best);
-        print_command(out, a, in, best, now_ns);
+        named[n] = culprit_of(best, named, n);
+        print_command(out, problem_safe(a, named[n]), in, best, now_ns);
     }
 }
 
 static int weight_of(const Skep__TimelineEntry *e)
 {
-    if (TIMELINE_IS(e, FAILED_REQUESTS) || TIMELINE_IS(e, FAILOVER))
+    if (TIMELINE_IS(e, FAILED_REQUESTS) || TIMELINE_IS(e, FAILOVER) ||
+        strcmp(e->what->code, "restored") == 0)
         return 4;
     if (problem_is_fault(e->what))
         return TIMELINE_IS(e, CRASH) ? 2 : 3;
-    return !TIMELINE_IS(e, RELEASE);
+    return !TIMELINE_IS(e, RELEASE) || strcmp(e->what->code, "removed") == 0 ||
+           strcmp(e->what->code, "stopped") == 0;
 }
 
 /* A long incident keeps its weightiest lines, and the earlier ones among equals. */
@@ -201,8 +226,8 @@ static void print_incident(FILE *out, struct arena *a, const struct incident *in
         (void)fprintf(out, INDENT "and %zu more; add '--format json' to see all\n", omitted);
     if (host_lost && problem_is_fault(in->worst))
         (void)fprintf(out,
-                      INDENT "Requests that reached no proxy are not counted. Times count from "
-                             "when Skep noticed.\n");
+                      INDENT "More requests may have failed, and for longer: Skep misses those "
+                             "that reached no proxy, and some that hung.\n");
 }
 
 void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *list)

@@ -32,7 +32,7 @@ struct health_state {
     struct loop_timer notify_timer;
     uint64_t notify_store_ms; /* no receiver is stored before this time */
     struct sources sources;
-    uint64_t look_ms, former_leader; /* of timeline_feed.c */
+    uint64_t look_ms, led_ms, former_leader; /* of timeline_feed.c */
     struct needs needs;
     uint64_t needs_pause_ms; /* they are not listed again before this time */
 };

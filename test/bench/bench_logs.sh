@@ -24,7 +24,7 @@ remove() { ctl service rm "$1" >/dev/null && await is_gone "$1"; }
 writer() {
     ctl service create --detach --no-resolve-image --name "$1" --stop-signal KILL --update-monitor 1ms --mount "src=$1,dst=/data" \
         --log-driver json-file --log-opt max-size=20m --log-opt max-file=100 busybox \
-        sh -c "mkdir /data/once && yes $(printf %0199d 0) | head -n $2; echo end; exec sleep 1d" >/dev/null || fail "cannot create $1"
+        sh -c "mkdir /data/once 2>/dev/null && yes $(printf %0199d 0) | head -n $2; echo end; exec sleep 1d" >/dev/null || fail "cannot create $1"
     await has_written "$1"
 }
 timed() {

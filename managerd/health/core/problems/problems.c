@@ -132,7 +132,8 @@ static void make_list(struct scan *s, const Skep__ProblemListResponse *before)
     for (size_t i = 0; i < list->n_open; i++) {
         const Skep__TimelineEntry *e = past_latest(s, list->open[i]);
 
-        if (e != NULL && e->what->ended_at == 0)
+        if (e != NULL && e->what->ended_at == 0 &&
+            (list->open[i]->started_at <= 0 || list->open[i]->started_at > e->latest_at))
             list->open[i]->started_at = e->latest_at;
     }
     if (before != NULL)

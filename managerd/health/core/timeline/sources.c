@@ -7,7 +7,7 @@
 #include "common/model/compose_rules.h"
 #include "common/utf8.h"
 
-enum { SERVICES_MAX = 8, CLUSTER_NEW_S = 10 };
+enum { SERVICES_MAX = 8, ELECTION_S = 15, CLUSTER_NEW_S = 10 };
 
 Skep__TimelineEntry *source_entry(struct sources *s, Skep__TimelineEntry__Type type,
                                   const char *code, const void *subject, const char *summary)
@@ -120,11 +120,28 @@ void sources_start(struct sources *s, struct timeline *t, const struct core_env 
     if (self == NULL ||
         (former == NULL && s->at_ns - self->meta->created_at < CLUSTER_NEW_S * TEXT_NS_PER_S))
         return;
-    const char *summary = "became the leader";
+    Skep__TimelineEntry *e =
+        source_entry(s, ENTRY(LEADER), "leader-changed", self, "became the leader");
 
     if (former != NULL)
-        summary = WORDS(s, "took over as leader from %s", object_name(&former->base));
-    source_put(s, source_entry(s, ENTRY(LEADER), "leader-changed", self, summary));
+        e->what->summary = WORDS(s, "took over as leader from %s", object_name(&former->base));
+    else
+        e->what->detail =
+            (char *)"There may have been no leader before. Such a time has no entries.";
+    source_put(s, e);
+}
+
+void sources_put_leaderless(struct sources *s, const Skep__Node *self, int64_t lasted_ns)
+{
+    if (self == NULL || lasted_ns < ELECTION_S * TEXT_NS_PER_S)
+        return;
+    Skep__TimelineEntry *e = source_entry(s, ENTRY(LEADER), "leaderless", self, "saw no leader");
+
+    e->what->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
+    e->what->detail = (char *)"Without a leader, no task is scheduled and no problem is recorded.";
+    e->what->started_at -= lasted_ns;
+    e->lasted = lasted_ns;
+    source_put(s, e);
 }
 
 static void free_memos(struct map *m)

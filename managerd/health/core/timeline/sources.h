@@ -21,11 +21,13 @@ struct sources {
 /* Records what the former leader has left unwritten, and the takeover. The nodes may be NULL. */
 void sources_start(struct sources *s, struct timeline *t, const struct core_env *env,
                    const Skep__Node *self, const Skep__Node *former);
+/* Records that this new leader has seen no leader for so long. */
+void sources_put_leaderless(struct sources *s, const Skep__Node *self, int64_t lasted_ns);
 void sources_deinit(struct sources *s);
 void sources_on_event(void *sources, const struct store_event *ev);
 void sources_on_requests(struct sources *s, const Skep__RouteCounts *m, int64_t now_ns);
 /* Call these two about once a second. */
-void sources_find_kills(struct sources *s, const struct core_env *env);
+void sources_read_heartbeats(struct sources *s, const struct core_env *env);
 void sources_put_requests(struct sources *s, int64_t now_ns);
 /* Makes a clause the detail of a problem or an entry. It changes `text`. */
 char *problem_sentence(struct arena *a, char *text);

@@ -47,12 +47,30 @@ static void on_kills(struct sources *s, const Skep__Task *t, const Skep__Node *n
         timeline_repeat(s->timeline, s->store, e);
 }
 
-void sources_find_kills(struct sources *s, const struct core_env *env)
+/* An agent restarts a frozen proxy before its host gets a verdict, and nobody counts its requests.
+ */
+static void on_check(struct sources *s, const Skep__Node *node, const Skep__HostCheck *check)
+{
+    if (check->kind != SKEP__HOST_CHECK__KIND__PROXY ||
+        check->result != SKEP__HOST_CHECK__RESULT__FAILS)
+        return;
+    Skep__TimelineEntry *e =
+        source_entry(s, ENTRY(VERDICT), "proxy-failed", node, "had its proxy fail");
+
+    e->what->severity = SOURCE_WARNING;
+    e->what->detail = source_sentence(s, check->detail);
+    source_join(s, e, s->at_ns - SOURCE_MINUTE_NS / 4);
+}
+
+void sources_read_heartbeats(struct sources *s, const struct core_env *env)
 {
     EACH_OBJECT (Skep__Node, node, s->store, SKEP__KIND__KIND_NODE) {
         uint64_t heard_ms = 0;
         const Skep__NodeHealth *h = env->heartbeat(env->dispatcher_ctx, node->id, &heard_ms);
 
+        s->at_ns = env->wall_ns;
+        for (size_t i = 0; h != NULL && i < h->n_checks; i++)
+            on_check(s, node, h->checks[i]);
         for (size_t i = 0; h != NULL && i < h->n_memory_kills; i++) {
             const Skep__MemoryKill *kill = h->memory_kills[i];
             const Skep__Task *t = store_task(s->store, kill->task_id);
@@ -124,9 +142,11 @@ void source_on_task(struct sources *s, const Skep__Task *before, const Skep__Tas
 
     if (node_is_drained(node) && !fitness_has_tasks(s->store, node))
         end_drain(s, node);
-    if (node == NULL || service == NULL || !task_is_wanted(before) ||
-        compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
+    if (node == NULL || service == NULL || !task_is_wanted(before))
         return;
+    if (compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL &&
+        service->spec->task->container != NULL && service->spec->task->container->tty)
+        return; /* its user has seen how it ended */
     if (task_reason(t) == REASON(OUT_OF_MEMORY)) {
         on_kills(s, t, node, 1);
     } else if (task_failed(t)) {

@@ -101,15 +101,17 @@ struct timeline_entries timeline_all(struct timeline *t, const struct store *s, 
     return all;
 }
 
-/* News is stored at once. For an entry that keeps changing, the pause doubles with each write. */
+/* News is stored at once, and so is the traffic of each minute. For an entry that keeps changing,
+ * the pause doubles with each write. */
 static uint64_t pause_ms(const Skep__TimelineEntry *old, const Skep__TimelineEntry *e)
 {
-    if (old == NULL || e->what->severity > old->what->severity ||
+    if (old == NULL || e->type == SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC ||
+        e->what->severity > old->what->severity ||
         (e->count <= PROMPT_REPEATS && (e->what->ended_at == 0) != (old->what->ended_at == 0)))
         return 0;
     int64_t age_ms = (old->meta->updated_at - old->meta->created_at) / TEXT_NS_PER_MS;
 
-    if (e->type == SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC || age_ms < 0 || age_ms > PAUSE_MS_MAX)
+    if (age_ms < 0 || age_ms > PAUSE_MS_MAX)
         return PAUSE_MS_MAX;
     return MAX((uint64_t)age_ms, (uint64_t)PAUSE_MS_MIN);
 }
@@ -204,6 +206,9 @@ Skep__TimelineListResponse *timeline_list(struct timeline *t, const struct core_
             (req->until == 0 || p->started_at <= req->until) &&
             (req->traffic || all.at[i]->type != SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC))
             LIST_ADD(a, list->n_entries, list->entries, (Skep__TimelineEntry *)all.at[i]);
+        if (req->traffic && strcmp(p->code, "leader-changed") == 0 && p->ended_at >= req->since)
+            gap = "The sums of requests lack up to a minute before each change of leaders, and "
+                  "have those without a leader late.";
         if (strcmp(p->code, "state-restored") == 0 && p->ended_at >= req->since &&
             (req->until == 0 || all.at[i]->latest_at <= req->until))
             LIST_ADD(a, list->n_gaps, list->gaps,

@@ -59,7 +59,7 @@ TEST(a_lost_host_is_told_once_and_in_the_past)
             i == 7 ? "what.severity=CRITICAL" : "");
     HAS(tell(), "(CET)\n  01:01:40  node m1 was down for 45s\n"
                 "  01:01:46  service s7 ran 0 of 1 for 9s; also affected: s0, s1, s2 and 16 more\n"
-                "            Requests that reached no proxy");
+                "            More requests may have failed");
 }
 
 TEST(the_command_ends_with_the_last_crash)
@@ -98,6 +98,18 @@ TEST(routine_deployments_neither_hide_a_fault_nor_take_its_blame)
 
     HAS(text, "w1 was down");
     LACKS(text, "Logs:");
+}
+
+TEST(two_lost_hosts_and_a_suspect_stay_visible)
+{
+    add(100, 26, "node-down node m1 is down", "");
+    add(146, 30, "node-down node m2 is down", "");
+    add(150, 20, "requests-failed service web x", "type=FAILED_REQUESTS");
+    add(155, 20, "requests-failing service web x", "services[1]=db");
+    const char *text = tell();
+
+    HAS(text, "m2 was down for 30s");
+    HAS(text, "-n 30 db\n");
 }
 
 TEST(neither_long_problems_nor_traffic_join_incidents)

@@ -203,7 +203,7 @@ static uint32_t kills_after(const char *task_id, int count, int age_s)
              &f.arena,
              "memory_kills[0].task_id=%s memory_kills[0].count=%d memory_kills[0].age_ms=%d",
              task_id, count, age_s * 1000));
-    sources_find_kills(&sources, ENV);
+    sources_read_heartbeats(&sources, ENV);
     return only("memory-kill", "shop_web")->count;
 }
 
@@ -282,6 +282,18 @@ TEST(requests_that_hang_fail_from_their_start)
     request_ms = 0;
     visit(10, 0);
     ck_assert_int_eq(only("requests-failed", "shop_web")->lasted, 32900 * TEXT_NS_PER_MS);
+}
+
+TEST(a_frozen_proxy_and_a_time_without_a_leader_are_told)
+{
+    health =
+        with(MESSAGE_NEW(&f.arena, node_health), "checks[0].kind=PROXY checks[0].result=FAILS");
+    sources_read_heartbeats(&sources, ENV);
+    sources_read_heartbeats(&sources, ENV);
+    ck_assert_uint_eq(entries("proxy-failed").count, 1);
+    sources_put_leaderless(&sources, store_node(f.s, "n1"), 2 * TEXT_NS_PER_S);
+    sources_put_leaderless(&sources, store_node(f.s, "n1"), SOURCE_MINUTE_NS);
+    ck_assert_int_eq(only("leaderless", "w1")->what->started_at, f.wall_ns - SOURCE_MINUTE_NS);
 }
 
 TEST(an_outage_outlasts_a_leader)
