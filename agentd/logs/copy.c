@@ -1,5 +1,8 @@
 #include "agentd/logs/copy.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+
 #include "agentd/engine/docker/json.h"
 #include "agentd/tasks/core/container.h"
 #include "common/bytes.h"
@@ -167,6 +170,36 @@ static void skip_known(struct log_shelf *s, struct piece *span)
     log_shelf_unlock(s);
 }
 
+/* No answer of the engine tells of a rotation. Once it has all its files, it drops the oldest. */
+static void mark_rotation(struct run *r, const json_t *container)
+{
+    const json_t *log = docker_json_get(docker_json_get(container, "HostConfig"), "LogConfig");
+    const json_t *options = docker_json_get(log, "Config");
+    CLEANUP_FREE char *oldest =
+        xasprintf("%s.%lu", docker_json_str(container, "LogPath"),
+                  strtoul(docker_json_str(options, "max-file"), NULL, 10) - 1);
+    struct statx s;
+
+    if (oldest[0] != '/' || statx(AT_FDCWD, oldest, 0, STATX_BTIME | STATX_MTIME, &s) < 0)
+        return;
+    const struct statx_timestamp t = (s.stx_mask & STATX_BTIME) != 0 ? s.stx_btime : s.stx_mtime;
+    const int64_t begins_ns = t.tv_sec * TEXT_NS_PER_S + t.tv_nsec;
+
+    if (begins_ns > r->span.first_ns)
+        mark(r, PIECE_LOST, begins_ns);
+}
+
+bool log_copy_check_rotation(struct log_copy *c, struct job *job)
+{
+    struct run r = { .c = c, .job = job, .span = c->span };
+    CLEANUP_BUF struct buf answer = BUF_INIT(8 * (size_t)ENGINE_BODY_BYTES_MAX);
+    int status = ask(&r, &answer);
+    json_auto_t *container = docker_json_parse(buf_str(&answer), answer.size, NULL);
+
+    mark_rotation(&r, container);
+    return status > 0;
+}
+
 static int copy_lines(struct run *r, struct buf *answer)
 {
     r->only_looks = true;
@@ -235,6 +268,7 @@ void log_copy_run(void *copy, struct job *job)
         return;
     r.tty = json_is_true(docker_json_get(config, "Tty"));
     skip_known(c->shelf, &r.span);
+    mark_rotation(&r, container);
     if (status == 200)
         status = copy_lines(&r, &answer);
     if (r.has_turn)

@@ -25,5 +25,8 @@ struct log_copy {
 };
 
 void log_copy_run(void *copy, struct job *job);
+/* Marks on the shelf what the engine has rotated out of a task's log, and copies nothing. Returns
+ * false if the engine does not answer. */
+bool log_copy_check_rotation(struct log_copy *c, struct job *job);
 
 #endif

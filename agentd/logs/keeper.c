@@ -127,7 +127,7 @@ static void keep(struct agent *ag, const char *container_id, const struct task_e
     c->shelf = log_shelf_share(ag->keeper->shelf);
     c->socket = arena_strdup(&c->arena, ag->o.engine_socket);
     c->container_id = arena_strdup(&c->arena, container_id);
-    c->existed = en == NULL || en->task.container.phase != CONTAINER_ABSENT;
+    c->existed = en == NULL || en->task.container.phase != CONTAINER_ABSENT || en->use.measured;
     c->span.cluster = c->shelf->cluster;
     c->span.container = piece_key(container_id);
     if (en != NULL && en->assignment != NULL) {

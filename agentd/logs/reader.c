@@ -28,22 +28,23 @@ struct line *relay_line_new(const char *task_id, const struct log_line *l)
     return copy;
 }
 
-static void note(struct kept_reader *r, const struct piece *p)
+static void note(struct kept_reader *r, const struct piece *p, bool is_lost)
 {
+    const char *name = piece_selected_name(r->m->kept, p->origin);
     size_t i = r->note_count;
 
-    while (i > 0 && strcmp(r->notes[i - 1]->service_name, p->origin->service_name) != 0)
+    while (i > 0 && strcmp(r->notes[i - 1]->service_name, name) != 0)
         i--;
     if (i == 0 && r->note_count == NOTES_MAX)
         return;
     Skep__KeptLogNote *n = i > 0 ? r->notes[i - 1] : MESSAGE_NEW(&r->arena, kept_log_note);
 
     if (i == 0) {
-        n->service_name = arena_strdup(&r->arena, p->origin->service_name);
+        n->service_name = arena_strdup(&r->arena, name);
         LIST_ADD(&r->arena, r->note_count, r->notes, n);
     }
     n->bytes += p->size;
-    if (p->kind == PIECE_LOST || p->kind == PIECE_ERASED)
+    if (is_lost || p->kind == PIECE_LOST || p->kind == PIECE_ERASED)
         n->lost_until = MAX(n->lost_until, p->last_ns);
 }
 
@@ -59,11 +60,11 @@ static void erase(struct kept_reader *r, struct log_shelf *s)
         p.origin = (Skep__LogOrigin *)message_clone_arena(&r->arena, &p.origin->base);
         LIST_ADD(&r->arena, r->live_count, r->live, arena_dup(&r->arena, &p, sizeof(p)));
         if (log_shelf_remove(s, &s->pieces[i], &r->error) == 0)
-            note(r, &p);
+            note(r, &p, false);
     }
     for (size_t i = 0; i < r->live_count; i++) {
         mark.origin = r->live[i]->origin;
-        note(r, &mark);
+        note(r, &mark, false);
         (void)log_shelf_mark(s, PIECE_ERASED, mark, &r->error);
     }
     if (r->live_count > 0 && r->error.code == 0 && folder_sync(s->folder, &r->error) < 0)
@@ -85,6 +86,24 @@ static bool is_due(const struct kept_reader *r, const struct piece *p, int64_t f
     return from <= to;
 }
 
+/* The mark outlasts the agent, whose next start finds no trace of a deleted file. */
+static bool mark_damage(struct kept_reader *r, uint64_t number)
+{
+    struct piece lost = { 0 };
+
+    log_shelf_lock(r->shelf);
+    for (size_t i = 0; i < r->shelf->count; i++) {
+        if (r->shelf->pieces[i].number == number)
+            lost = r->shelf->pieces[i];
+    }
+    if (lost.origin != NULL) {
+        note(r, &lost, true);
+        (void)log_shelf_mark(r->shelf, PIECE_LOST, lost, NULL);
+    }
+    log_shelf_unlock(r->shelf);
+    return lost.origin != NULL;
+}
+
 static void open_file(struct kept_reader *r, const struct kept_step *step)
 {
     free(TAKE_PTR(r->piece.origin));
@@ -92,7 +111,7 @@ static void open_file(struct kept_reader *r, const struct kept_step *step)
     r->at = step->skip < 0 ? 0 : log_shelf_read(r->shelf, step->number, &r->file, &r->piece);
     if (r->at == 0)
         buf_clear(&r->file);
-    if (r->at == 0 && step->skip >= 0)
+    if (r->at == 0 && step->skip >= 0 && !mark_damage(r, step->number))
         (void)err_set(&r->error, ERR_IO, "kept lines are missing: %s/%llu is damaged or gone",
                       r->shelf->folder, (unsigned long long)step->number);
 }
@@ -141,14 +160,10 @@ static void plan(struct kept_reader *r, struct log_shelf *s)
 
         if (p->cluster != s->cluster || !piece_is_selected(r->m->kept, p->origin))
             continue;
-        note(r, p);
+        note(r, p, p->kind == PIECE_UNFINISHED && is_due(r, p, p->first_ns, p->last_ns));
         if (p->kind == PIECE_LINES && is_due(r, p, p->first_ns, p->last_ns))
             r->steps[r->step_count++] =
                 (struct kept_step){ piece_key(p->origin->task_id), p->number, 0 };
-        if (p->kind == PIECE_UNFINISHED && is_due(r, p, p->first_ns, p->last_ns))
-            (void)err_set(&r->error, ERR_IO,
-                          "the kept log of task %s may lack its end: its copy has not finished",
-                          p->origin->task_id);
     }
     log_shelf_unlock(s);
     qsort(r->steps, r->step_count, sizeof(*r->steps), compare_steps);
@@ -179,6 +194,8 @@ void kept_reader_run(void *reader, struct job *job)
 
     thread_drop_priority();
     if (r->steps == NULL) {
+        for (size_t i = 0; i < r->running_count && log_copy_check_rotation(r->running[i], job);)
+            i++;
         plan(r, r->shelf);
         if (r->m->tail >= 0)
             find_tails(r, job_cancel_fd(job));

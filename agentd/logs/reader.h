@@ -26,6 +26,8 @@ struct kept_reader { /* belongs to the job while one runs */
      * have lines there. */
     struct piece **live;
     size_t live_count;
+    struct log_copy **running; /* the containers whose logs no copy has checked for rotation */
+    size_t running_count;
 
     struct line *lines; /* the results */
     Skep__KeptLogNote **notes;

@@ -351,9 +351,24 @@ static struct kept_reader *kept_new(struct subscription *s)
     r->owner = s;
     r->shelf = log_shelf_share(ag->keeper->shelf);
     r->m = (Skep__LogSubscription *)message_clone_arena(&r->arena, &s->m->base);
-    for (const struct stream *st = s->streams; st != NULL; st = st->next)
+    for (const struct stream *st = s->streams; st != NULL; st = st->next) {
+        const struct task_entry *en = task_table_find(&s->rl->ag->table, st->task_id);
+
         if (st->last_ns != 0)
             kept_add_live(r, st->served);
+        if (s->error[0] != '\0' || en == NULL || en->assignment == NULL ||
+            !task_can_be_checked(&en->task))
+            continue;
+        struct log_copy *c = ARENA_NEW(&r->arena, struct log_copy);
+
+        c->shelf = r->shelf;
+        c->socket = arena_strdup(&r->arena, ag->o.engine_socket);
+        c->container_id = arena_strdup(&r->arena, en->task.container.id);
+        c->span = (struct piece){ .cluster = r->shelf->cluster,
+                                  .first_ns = en->task.inherited_at_ns,
+                                  .origin = keeper_origin(en->assignment, &r->arena) };
+        LIST_ADD(&r->arena, r->running_count, r->running, c);
+    }
     if (!s->m->kept->erase)
         return r;
     for (const struct log_copy *c = ag->keeper->copies; c != NULL; c = c->next)

@@ -417,7 +417,9 @@ static void note_gaps(struct log_reader *r, Skep__LogsReadResponse *answer)
         NOTE(r, answer, LOG_KEPT_MISSING, "a host is slow, and following does not wait for it");
     for (size_t i = 0; i < answer->n_kept; i++) {
         if (answer->kept[i]->lost_until > MAX(r->asked.since, (int64_t)0))
-            NOTE(r, answer, "Some lines of %s up to %.19sZ were deleted, or dropped for space.",
+            NOTE(r, answer,
+                 "Lines of %s up to %.19sZ may be missing: they were deleted, dropped for "
+                 "space, or could not be kept.",
                  answer->kept[i]->service_name,
                  text_format_time(time, answer->kept[i]->lost_until));
     }

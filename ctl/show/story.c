@@ -105,16 +105,33 @@ static const Skep__Problem *fault_of(const struct incident *in, const Skep__Time
     return NULL;
 }
 
-/* Returns the entry's next service that has no command yet, or NULL. Where requests fail, the
- * suspects follow the service in front. */
-static char *culprit_of(const Skep__TimelineEntry *e, char **named, size_t count)
+struct culprit {
+    const char *service; /* NULL: none */
+    size_t releases;     /* of that service earlier in the incident; each may have its own fault */
+};
+
+/* Returns the entry's next service that has no command yet. Where requests fail, the suspects
+ * follow the service in front. */
+static struct culprit culprit_of(const struct incident *in, size_t index,
+                                 const struct culprit *named, size_t count)
 {
+    const Skep__TimelineEntry *e = in->at[index];
+
     for (size_t i = !TIMELINE_IS(e, RELEASE) && e->n_services > 1;
          i < MIN(e->n_services, (size_t)NAMES_MAX); i++) {
-        if (!text_list_has(named, count, e->services[i]))
-            return e->services[i];
+        struct culprit c = { e->services[i], 0 };
+        size_t n = 0;
+
+        for (size_t k = 0; k <= index; k++)
+            c.releases += strcmp(in->at[k]->what->code, "deployed") == 0 &&
+                          text_list_has(in->at[k]->services, in->at[k]->n_services, c.service);
+        while (n < count &&
+               (named[n].releases != c.releases || strcmp(named[n].service, c.service) != 0))
+            n++;
+        if (n == count)
+            return c;
     }
-    return NULL;
+    return (struct culprit){ 0 };
 }
 
 static void print_command(FILE *out, const char *service, const struct incident *in,
@@ -146,7 +163,7 @@ static bool is_likelier(const Skep__TimelineEntry *e, const Skep__TimelineEntry 
 /* An incident may have several causes, so each of its likeliest culprits gets a command. */
 static void print_commands(FILE *out, struct arena *a, const struct incident *in, int64_t now_ns)
 {
-    char *named[COMMANDS_MAX] = { 0 };
+    struct culprit named[COMMANDS_MAX] = { 0 };
 
     for (size_t n = 0; n < COMMANDS_MAX; n++) {
         const Skep__TimelineEntry *best = NULL;
@@ -155,13 +172,14 @@ static void print_commands(FILE *out, struct arena *a, const struct incident *in
             const Skep__TimelineEntry *e = in->at[i];
 
             if (blame_of(e) != NONE && is_likelier(e, best) && fault_of(in, e) != NULL &&
-                culprit_of(e, named, n) != NULL)
+                culprit_of(in, i, named, n).service != NULL) {
                 best = e;
+                named[n] = culprit_of(in, i, named, n);
+            }
         }
         if (best == NULL)
             return;
-        named[n] = culprit_of(best, named, n);
-        print_command(out, problem_safe(a, named[n]), in, best, now_ns);
+        print_command(out, problem_safe(a, named[n].service), in, best, now_ns);
     }
 }
 

@@ -42,6 +42,20 @@ check "it goes while copies wait" compose down
 all_gone
 same "each start of a reused container is kept once" "1 2 3" "$(lines again_web | xargs)"
 
+admits_gap() { ctl service logs --since 1h -n 1 "$1" 2>&1 | grep "Lines of $1 .*may be missing"; }
+writer flood 20000 --log-driver json-file --log-opt max-size=100k --log-opt max-file=3
+check "a rotation is named" admits_gap flood
+writer torn 3 --restart-condition none
+sleep 3
+check "the host's owner removes a container" lab docker w1 rm -f "$(task_on torn w1)"
+eventually 30 "its lines or their loss are told" lab exec m1 sh -c 'ctl service logs --since 1h torn 2>&1 | grep -E "missing|[|] 3"'
+check "both go" ctl service rm flood torn
+check "a run" lab exec m1 sh -c "echo 'services: {web: {image: busybox, pull_policy: never,
+  deploy: {placement: {constraints: [node.hostname==w1]}}}}' >/run/c.yaml && ctl compose -p again -f /run/c.yaml run -T --rm web echo hunter2"
+eventually 30 "is kept" lab exec w1 grep -rq hunter2 $kept
+check "and pruned with its service" ctl service prune-logs again_web
+check "from the disk" lab exec w1 sh -c "! grep -r hunter2 $kept"
+
 writer orphan 3 --tty
 lab kill w1 agentd
 check "it is removed while no agent runs" ctl service rm orphan

@@ -43,11 +43,11 @@ prints_nothing "the ordinary start is no problem" entries '.Type == "problem" or
 [ "$(hosts_of shop_db)" = "$first_leader" ] || check "the leader gets the database" ctl volume move shop_data "$first_leader"
 
 # ---- the night ---------------------------------------------------------------------------------------
-after_pause
+after_pause >/dev/null
 check "a bad release" ctl service update --detach --env-add DB_LOGIN_FILE=/typo shop_api
 eventually 60 "it is rolled back" is_rolled_back
 
-after_pause
+after_pause >/dev/null
 check "the worker starts its child" ctl exec shop_worker.1 sh -c 'kill -USR1 1'
 eventually 30 "the kill is noticed" tells 'shop_worker .*memory'
 

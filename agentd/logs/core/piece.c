@@ -6,6 +6,7 @@
 #include "common/crc32c.h"
 #include "common/id.h"
 #include "common/message.h"
+#include "common/model/compose_rules.h"
 #include "common/text_list.h"
 
 enum { FIXED_BYTES = 68, BLOCK_BYTES = 4096 };
@@ -106,10 +107,22 @@ size_t piece_choose_victim(const struct piece *all, size_t count, bool by_files)
     return from;
 }
 
+const char *piece_selected_name(const Skep__KeptLogSelector *s, const Skep__LogOrigin *o)
+{
+    for (size_t i = 0; s->erase && o->one_off && i < s->n_service_names; i++) {
+        const size_t size = strlen(s->service_names[i]);
+
+        if (strncmp(o->service_name, s->service_names[i], size) == 0 &&
+            strlen(o->service_name + size) == strlen(COMPOSE_RUN_INFIX) + 8)
+            return s->service_names[i];
+    }
+    return o->service_name;
+}
+
 bool piece_is_selected(const Skep__KeptLogSelector *s, const Skep__LogOrigin *o)
 {
     return (s->n_service_names == 0 ||
-            text_list_has(s->service_names, s->n_service_names, o->service_name)) &&
+            text_list_has(s->service_names, s->n_service_names, piece_selected_name(s, o))) &&
            (s->n_stacks == 0 || text_list_has(s->stacks, s->n_stacks, o->stack)) &&
            (s->n_task_ids == 0 || text_list_has(s->task_ids, s->n_task_ids, o->task_id));
 }

@@ -37,6 +37,8 @@ bool piece_precedes(const struct piece *a, const struct piece *b);
  * service. Some piece must have lines. */
 size_t piece_choose_victim(const struct piece *all, size_t count, bool by_files);
 
+/* Deleting a service's logs includes those of its `compose run`, which have names of their own. */
+const char *piece_selected_name(const Skep__KeptLogSelector *s, const Skep__LogOrigin *o);
 bool piece_is_selected(const Skep__KeptLogSelector *s, const Skep__LogOrigin *o);
 /* Searches in either case of ASCII letters. */
 bool piece_line_contains(const char *data, size_t size, const char *text);

@@ -122,12 +122,17 @@ void sources_start(struct sources *s, struct timeline *t, const struct core_env 
         return;
     Skep__TimelineEntry *e =
         source_entry(s, ENTRY(LEADER), "leader-changed", self, "became the leader");
+    const ProtobufCMessage *extent = store_first(s->store, SKEP__KIND__KIND_TIMELINE_ENTRY);
+    char span[TEXT_SHORT_MAX];
 
     if (former != NULL)
         e->what->summary = WORDS(s, "took over as leader from %s", object_name(&former->base));
-    else
+    else if (extent != NULL) /* every write of the timeline updates its first object */
         e->what->detail =
-            (char *)"There may have been no leader before. Such a time has no entries.";
+            WORDS(s, "Nothing was recorded in the %s before, when there may have been no leader.",
+                  text_format_duration(
+                      span, MAX((s->at_ns - object_meta(extent)->updated_at) / TEXT_NS_PER_S, 1) *
+                                TEXT_NS_PER_S));
     source_put(s, e);
 }
 

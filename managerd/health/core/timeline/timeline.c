@@ -17,6 +17,7 @@
 
 #define ENTRIES SKEP__KIND__KIND_TIMELINE_ENTRY
 #define EXTENT_ID "-" /* of the object that stores the extent; it sorts before all entries */
+#define SAME_FAULT_NS (TEXT_NS_PER_S * 60)
 #define REPEAT_NS (TEXT_NS_PER_S * 15 * 60)
 
 enum {
@@ -154,12 +155,27 @@ void timeline_put(struct timeline *t, const struct store *s, const Skep__Timelin
     t->due_ms = MIN(t->due_ms, t->now_ms + pause_ms(old, e));
 }
 
+/* Faults that are minutes apart have entries of their own, unless they keep coming. */
+static bool continues(struct timeline *t, const struct store *s, const Skep__TimelineEntry *last,
+                      int64_t at_ns)
+{
+    const uint32_t number = (uint32_t)strtoul(last->id + TIMELINE_SORT_CHARS, NULL, 16);
+    const struct id id = id_of(last->type, last->what->code, last->what->id, number + 2);
+    const struct waiting *w = find_waiting(t, id.s);
+    const Skep__TimelineEntry *third = w != NULL ? w->entry : stored(s, id.s);
+    const bool flaps =
+        third != NULL && last->what->started_at - timeline_last_ns(third) <= 2 * REPEAT_NS;
+
+    return llabs(at_ns - timeline_last_ns(last)) <=
+           (flaps || last->count > PROMPT_REPEATS ? REPEAT_NS : SAME_FAULT_NS);
+}
+
 void timeline_repeat(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry)
 {
     const Skep__Problem *p = entry->what;
     const Skep__TimelineEntry *last = timeline_latest(t, s, entry->type, p->code, p->id);
 
-    if (last == NULL || llabs(p->started_at - timeline_last_ns(last)) > REPEAT_NS) {
+    if (last == NULL || !continues(t, s, last, p->started_at)) {
         timeline_put(t, s, entry);
         return;
     }

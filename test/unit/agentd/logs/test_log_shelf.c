@@ -157,10 +157,14 @@ TEST(damage_is_reported_and_costs_one_file)
     ck_assert_int_eq(truncate(path, 150), 0);
     ck_assert_int_eq(buf_replace_file(shelf->folder, "3", "garbage", NULL), 0);
     reopen();
-    expect_letters("g!");
+    expect_letters("g");
+    ck_assert_int_eq(lost_ns, start_ns + 'f');
     tmpdir_empty(dir);
     add("web", 1, "h");
-    expect_letters("h!");
+    expect_letters("h");
+    reopen();
+    expect_letters("h");
+    ck_assert_int_eq(lost_ns, start_ns + 'g');
 }
 
 TEST(old_logs_and_another_clusters_go)

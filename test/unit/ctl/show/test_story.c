@@ -112,6 +112,18 @@ TEST(two_lost_hosts_and_a_suspect_stay_visible)
     HAS(text, "-n 30 db\n");
 }
 
+TEST(a_second_bad_release_gets_its_own_command)
+{
+    add(100, 0, "deployed service web x", "type=RELEASE what.severity=NOTICE");
+    add(102, 0, "task-crashed service web x", "type=CRASH");
+    add(120, 0, "deployed service web x", "type=RELEASE what.severity=NOTICE");
+    add(122, 20, "requests-failed service web x", "type=FAILED_REQUESTS");
+    const char *text = tell();
+
+    HAS(text, "00:01:43Z web\n");
+    HAS(text, "00:02:07Z -n 30 web\n");
+}
+
 TEST(neither_long_problems_nor_traffic_join_incidents)
 {
     add(100, 9000, "changes-stalled cluster c cannot store changes", "");

@@ -232,20 +232,30 @@ TEST(traffic_stays_for_a_day)
 TEST(entries_wait_for_the_level_for_room_and_for_a_write_in_flight)
 {
     crash("web");
-    pass(60);
+    pass(15);
     expect(1, "level 7");
     raise_level();
     disk_full = true;
-    pass(60);
+    pass(15);
     expect(1, "not be stored");
     disk_full = false;
-    propose(60);
+    propose(15);
     crash("web");
     commit();
     pass(60);
     timeline_ops.stop(t);
     expect(1, "no leader");
     ck_assert_uint_eq(list()->entries[0]->count, 2);
+}
+
+TEST(faults_minutes_apart_share_an_entry_only_if_they_keep_coming)
+{
+    raise_level();
+    for (size_t i = 1; i < 20; i++) {
+        crash("web");
+        pass(300);
+        expect(MIN(i, (size_t)3), NULL);
+    }
 }
 
 TEST(a_new_leader_continues_what_is_open)
