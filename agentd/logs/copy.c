@@ -12,7 +12,7 @@
 #include "common/model/task_name.h"
 #include "common/thread.h"
 
-enum { TAIL_LINES = 1000 * 1000, TAIL_LINES_FIRST = 1000, SMALL_BYTES = 64 << 10 };
+enum { TAIL_LINES = 1000 * 1000, TAIL_LINES_FIRST = 1000, SMALL_BYTES = 64 << 10, CHECK_S = 3 };
 
 /* Large logs take turns once their streams are open, which bounds memory and the engine's load. */
 static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
@@ -25,7 +25,7 @@ struct run {
     struct buf lines;
     size_t tail, seen;
     int64_t oldest_ns, newest_ns; /* of the engine's answer */
-    bool tty, only_looks, has_turn, marked;
+    bool tty, only_looks, has_turn, marked, reader_waits;
 };
 
 static bool is_canceled(void *ctx)
@@ -117,7 +117,8 @@ static int ask(struct run *r, struct buf *answer)
                                              .consume = r->tail > 0 ? on_data : NULL,
                                              .ctx = r,
                                              .answer = answer,
-                                             .silence_s = LOGS_IDLE_MS_MAX / 1000,
+                                             .silence_s = r->reader_waits ? CHECK_S
+                                                                          : LOGS_IDLE_MS_MAX / 1000,
                                              .is_canceled = is_canceled,
                                              .owner = r };
 
@@ -191,7 +192,7 @@ static void mark_rotation(struct run *r, const json_t *container)
 
 bool log_copy_check_rotation(struct log_copy *c, struct job *job)
 {
-    struct run r = { .c = c, .job = job, .span = c->span };
+    struct run r = { .c = c, .job = job, .span = c->span, .reader_waits = true };
     CLEANUP_BUF struct buf answer = BUF_INIT(8 * (size_t)ENGINE_BODY_BYTES_MAX);
     int status = ask(&r, &answer);
     json_auto_t *container = docker_json_parse(buf_str(&answer), answer.size, NULL);

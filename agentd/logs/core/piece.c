@@ -6,7 +6,6 @@
 #include "common/crc32c.h"
 #include "common/id.h"
 #include "common/message.h"
-#include "common/model/compose_rules.h"
 #include "common/text_list.h"
 
 enum { FIXED_BYTES = 68, BLOCK_BYTES = 4096 };
@@ -110,11 +109,12 @@ size_t piece_choose_victim(const struct piece *all, size_t count, bool by_files)
 const char *piece_selected_name(const Skep__KeptLogSelector *s, const Skep__LogOrigin *o)
 {
     for (size_t i = 0; s->erase && o->one_off && i < s->n_service_names; i++) {
-        const size_t size = strlen(s->service_names[i]);
+        const char *name = s->service_names[i];
+        const size_t size = strlen(o->stack);
 
-        if (strncmp(o->service_name, s->service_names[i], size) == 0 &&
-            strlen(o->service_name + size) == strlen(COMPOSE_RUN_INFIX) + 8)
-            return s->service_names[i];
+        if (strncmp(name, o->stack, size) == 0 && name[size] == '_' &&
+            strcmp(name + size + 1, o->short_name) == 0)
+            return name;
     }
     return o->service_name;
 }
