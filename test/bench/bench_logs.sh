@@ -26,6 +26,7 @@ writer() {
         --log-driver json-file --log-opt max-size=20m --log-opt max-file=100 busybox \
         sh -c "mkdir /data/once 2>/dev/null && yes $(printf %0199d 0) | head -n $2; echo end; exec sleep 1d" >/dev/null || fail "cannot create $1"
     await has_written "$1"
+    sync # or the next write to the disk would wait for these lines, with or without a copy
 }
 timed() {
     local start
@@ -43,7 +44,10 @@ print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)' ctl "$@"
 trap 'lab down >/dev/null' EXIT
 lab up -m 1 -w 1 >/dev/null || fail "no lab"
 ctl node update --availability pause w1 >/dev/null
-for daemon in managerd agentd; do before[$daemon]=$(peak_kib $daemon); done
+for daemon in managerd agentd; do
+    lab exec m1 sh -c "echo 5 >/proc/\$(pidof -s $daemon)/clear_refs" # the peak of its start would hide a growth
+    before[$daemon]=$(peak_kib $daemon)
+done
 for n in $(seq 10); do
     writer "s$n" $lines
     remove "s$n"
