@@ -15,6 +15,8 @@ enum { TICK_MS = 1000, STORE_RETRY_MS = 5000, EXIT_WAIT_S = 3 };
 /* When its network returns, a manager may reach a receiver before it hears the leader. So it first
  * checks that the receiver's server answers, and then gives the leader this long. */
 enum { REJOIN_MS = 10 * 1000 };
+/* After a shorter cut, a connection may still deliver the request of an election that is over. */
+enum { LATE_VOTE_MS = 30 * 1000 };
 
 struct sender {
     struct outbox outbox;
@@ -30,7 +32,7 @@ struct channel {
     struct sender as_leader;
     struct sender without_leader; /* it has only that problem, and is never stored */
     uint64_t leadership, version; /* when as_leader last saw the stored receiver */
-    uint64_t led_term;            /* the last one in which this manager knew a leader */
+    uint64_t led_term, led_ms;    /* when this manager last knew a leader */
     bool is_leaderless, was_cut_off;
     struct incoming *test_call;
     struct delivery *test;
@@ -146,11 +148,17 @@ static void retract_false_alarm(const struct calls *calls, struct channel *ch, b
     struct raft_status status;
 
     raft_node_status(replica_raft(calls->replica), &status);
+    const bool has_elected =
+        status.state == RAFT_LEADER ||
+        (status.vote != 0 && loop_now_ms(calls->loop) - ch->led_ms >= LATE_VOTE_MS);
+
     if (ch->is_leaderless && !is_leaderless)
-        ch->was_cut_off = status.term == ch->led_term || status.vote == 0;
+        ch->was_cut_off = status.term == ch->led_term || !has_elected;
     ch->is_leaderless = is_leaderless;
-    if (!is_leaderless || ch->led_term == 0)
+    if (!is_leaderless || ch->led_term == 0) {
         ch->led_term = status.term;
+        ch->led_ms = loop_now_ms(calls->loop);
+    }
     if (!is_leaderless && ch->was_cut_off) {
         outbox_retract(&ch->without_leader.outbox);
         ch->without_leader.has_checked = false;
