@@ -61,7 +61,8 @@ static int start(void *ctx, const struct client_wire *w, struct client_flight *f
         f->rc = err_set(&f->e, ERR_STALE, "the leader has changed");
     else if (leader.stalls && leader.reads == 1)
         *(uint64_t *)ctx += 10000;
-    else if (((const Skep__LogsReadRequest *)w->body)->wait_ms > 0) /* else it renews */
+    else if (w->method == METHOD(LOGS_READ) &&
+             ((const Skep__LogsReadRequest *)w->body)->wait_ms > 0) /* else it renews */
         read_logs(&a, &r);
     f->body = xmalloc(skep__logs_read_response__get_packed_size(&r) + 1);
     f->body_size = skep__logs_read_response__pack(&r, f->body);
