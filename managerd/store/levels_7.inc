@@ -62,6 +62,7 @@
 { VALUE(mirror_comparison__cause, "INTERRUPTION"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { VALUE(mirror_comparison__cause, "REQUEST"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(mirror_support, "proves"), .level = LEVEL_7, .below = LEVEL_KEEP },
+{ FIELD(mirror_support, "boot_lack"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(cluster_spec, "healing"), .level = LEVEL_7, .below = LEVEL_REFUSE, .text = "--heal-hosts=false" },
 { FIELD(node, "fitness"), .level = LEVEL_7, .below = LEVEL_OMIT },
 { FIELD(fitness, "verdict"), .level = LEVEL_7, .below = LEVEL_KEEP },
