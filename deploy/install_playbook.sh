@@ -4,7 +4,7 @@
 set -eu
 export LC_ALL=C # the order of the files
 target=$1
-playbook="deploy/ansible/skep.yml deploy/ansible/remove.yml deploy/ansible/hosts.example.ini deploy/ansible/callback_plugins deploy/ansible/roles"
+playbook="deploy/ansible/skep.yml deploy/ansible/remove.yml deploy/ansible/hosts.example.ini deploy/ansible/become_plugins deploy/ansible/callback_plugins deploy/ansible/roles"
 
 # The same files give the same archive. Only named parts of deploy/ are packed: a user's inventory or passwords may be there.
 pack() {

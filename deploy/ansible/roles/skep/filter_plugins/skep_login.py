@@ -55,7 +55,7 @@ def setup_advice(result: dict[str, Any], user: str, login_output: str) -> list[s
                 f"In a script, set ANSIBLE_BECOME_PASSWORD_FILE to a file that holds it, or {rule}."]
     if "Incorrect sudo password" in error:
         return [f"sudo has not accepted the password of {user}."]
-    if user != "root" and re.search("sudo:|sudoers|not allowed to|may not run sudo", error):
+    if user != "root" and re.search("sudo(-rs)?:|sudoers|not allowed to|may not run sudo", error):
         return [f"{user} cannot use sudo. Log in as root, or install sudo and {rule}. The error was:", error]
     if re.search(r"^[\[{]", login_output, re.MULTILINE):
         return [f"The login of {user} prints a line that begins with a bracket, which Ansible takes for a result. "
