@@ -85,5 +85,5 @@ same "before anything has changed" '{"Routes":["two.example.com:80"]}' "$(https_
 # This comes last, because the kernel may be unable to encrypt.
 check "all routes are removed" ctl service rm plain pair_a pair_b
 eventually 30 "their tasks have ended" no_output lab exec m1 docker ps -aq
-follow concepts/security.md
+follow reference/security.md
 finish
