@@ -1,7 +1,7 @@
 # A small shop: nginx, an API, a worker, Redis and PostgreSQL. It runs unchanged with `docker compose up` on one host and
 # with `ctl compose up` on a cluster.
 
-# On a cluster, the next line takes a bad release back, and asks before harm. Add `mirror: 1G` to keep the orders on two hosts.
+# On a cluster, the next line rolls a bad release back, and asks before harm. Add `mirror: 1G` to keep the orders on two hosts.
 x-skep: {protect: true}
 
 x-healthcheck: &healthcheck
