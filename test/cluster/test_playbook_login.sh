@@ -22,6 +22,9 @@ def host(**changes):
 def planned(encrypt='auto', cluster={}, **changes):
     result = plan(dict(a=host(manager=True, init_options='', listen='', transfer_port='', **changes)), cluster, encrypt)
     return result['encrypted'], result['exposed']
+def with_snap(**changes):
+    hosts = dict(a=host(snap=True, system='ubuntu24.04', arch='amd64', clock_offset=0, busy=[], swarm=False, listen='', transfer_port='', **changes))
+    return problems(hosts, plan(hosts, {}, 'auto'), [])
 print(eval(sys.argv[1]))" "$1"
 }
 
@@ -63,4 +66,19 @@ says "the overview names a promotion" 'a +debian +10.0.0.1 +manager \(promoted\)
     rule 'overview(dict(a=host(new=False, manager=True, promoted=True)), dict(encrypted=True))'
 same "a closed port of mirrors is a note, and no missing rule" "(0, 1)" \
     "$(rule '(len(missing_rules({}, sent := [dict(target="a", port="7899/udp", mark="m")], dict(a=[]))), len(mirror_warnings(sent, dict(a=[]))))')"
+says "closed ports without a known firewall point to the provider" "Ports of a are closed.*provider" \
+    rule 'firewall_advice(dict(a=host(firewall={})), dict(ports=dict(a=dict(control=[], data=[])), tunnel_rule=""), [dict(source="a", target="a", mark="")], dict(a=[]))'
+says "Docker's snap is refused" 'snap remove docker' rule 'with_snap()'
+same "it locks out no node and no dedicated manager" "[]" "$(rule 'with_snap(new=False) + with_snap(agent=False)')"
+
+# sudo_sees TEXT: prints whether that is the prompt, and whether it says that the password is missing.
+sudo_sees() {
+    PYTHONPATH=$here/../../deploy/ansible/become_plugins /usr/bin/python3 -B -c "import sudo
+plugin = sudo.BecomeModule()
+plugin.prompt = '[key] password:'
+print(plugin.check_password_prompt(b'$1'), plugin.check_missing_password(b'$1'))"
+}
+same "the prompt of sudo is seen" "True False" "$(sudo_sees '[key] password:')"
+same "so is that of sudo-rs, in any language" "True False" "$(sudo_sees '[sudo: [key] password:] Passwort: ')"
+same "and its wish for a password" "False True" "$(sudo_sees 'sudo: interactive authentication is required')"
 finish

@@ -115,7 +115,10 @@ class CallbackModule(CallbackBase):  # type: ignore
         if result._task.action.startswith("skep_"):
             for line in lines_of(list(result._result.get("warnings", []))):
                 self.say(f"  {result._host.name}: {line}")
-        if result._task.action == "ansible.builtin.debug":
+        if "stderr" in result._task.tags:
+            for line in lines_of(result._result.get("msg")):
+                print(f"  {line}", file=sys.stderr, flush=True)
+        elif result._task.action == "ansible.builtin.debug":
             for item in result._result.get("results", [result._result]):
                 for line in lines_of(item.get("msg")):
                     self.say(f"  {line}")

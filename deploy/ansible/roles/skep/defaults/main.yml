@@ -25,7 +25,7 @@ skep_encryption_port: 51820
 # Whether the SSH user joins the group skep, so that `ctl -H ssh://USER@HOST` works. This is equivalent to root access.
 # By default it does, except on the hosts of the groups "managers" and "workers".
 skep_ssh_access: "{{ skep_role_is_open and skep_kept.options is undefined }}"
-# The checks to leave out, of "system", "clock", "swarm", "addresses", "ports" and "network".
+# The checks to leave out, of "system", "clock", "swarm", "snap", "addresses", "ports" and "network".
 skep_skip_checks: []
 # How many seconds the login and each examination of a host may take.
 skep_check_seconds: 120

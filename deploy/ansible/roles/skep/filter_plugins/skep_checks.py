@@ -5,6 +5,7 @@ them are judged, so that no check stands in the way of repairing a cluster.
 """
 import ipaddress
 import re
+import shlex
 from typing import Any
 
 Host = dict[str, Any]
@@ -22,6 +23,7 @@ ENCRYPTION_PORT = 51820
 ENCRYPTION_PORTS = 180
 # The last ports stand for the range, because the first may belong to a mirror that a probe would disturb.
 MIRROR_PORTS = ["7899/tcp", "7899/udp"]
+MIRROR_RULES = ["7800-7899/tcp", "7800-7899/udp"]
 PRIVATE_NETWORKS = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8",
                     "fc00::/7", "fe80::/10"]
 
@@ -159,6 +161,10 @@ def host_problems(name: str, hosts: Hosts, ports: list[str], tunnels: list[str])
     if difference > CLOCK_SECONDS_MAX:
         found["clock"] = (f"The clock of {name} differs from that of {reference} by {difference} seconds. "
                           "Synchronize them, for example with: apt install systemd-timesyncd")
+    if host["agent"] and host.get("snap"):
+        found["snap"] = (f"{name} has Docker's snap, whose confinement Skep does not support. Save what you need of "
+                         "its containers and volumes, and run there: snap remove docker. "
+                         "The next run installs the system's engine.")
     busy = [port for port in ports if port in host["busy"]]
     if host["swarm"] and (busy or f"{DATA_PORT}/udp" in ports):
         found["swarm"] = (f"{name} belongs to a Docker swarm, which uses the same ports. Run docker swarm leave there, "
@@ -218,8 +224,54 @@ def missing_rules(hosts: Hosts, sent: list[dict[str, str]], marks: dict[str, lis
 def mirror_warnings(sent: list[dict[str, str]], marks: dict[str, list[str]]) -> list[str]:
     closed = {path["target"] for path in sent
               if path["mark"] not in marks[path["target"]] and path["port"] in MIRROR_PORTS}
-    return [f"Note: before you use mirrors, let the other hosts reach 7800-7899/tcp and 7800-7899/udp on "
+    return [f"Note: before you use mirrors, let the other hosts reach {' and '.join(MIRROR_RULES)} on "
             f"{', '.join(sorted(closed))}."] if closed else []
+
+
+def ufw_commands(host: Host, peers: list[str], rules: list[str]) -> list[str]:
+    found = []
+    for protocol in "tcp", "udp":
+        ports = ",".join(rule.partition("/")[0].replace("-", ":") for rule in rules if rule.endswith(protocol))
+        found += [f"ufw allow proto {protocol} from {peer} to any port {ports}" for peer in peers if ports]
+    if host["agent"]:  # The link of an encrypted mirror passes the firewall again inside its tunnel.
+        found += ["ufw allow in on skm+ proto tcp to any port 7800:7899", "ufw allow 80,443/tcp"]
+    return found
+
+
+def firewalld_commands(host: Host, peers: list[str], rules: list[str]) -> list[str]:
+    """Changes every zone in use, because the other hosts and the visitors may arrive in different ones."""
+    changes = ["--new-service=skep"] if peers and not host["firewall"]["has_service"] else []
+    changes += ["--service=skep --add-port=" + " --add-port=".join(rules)] if peers else []
+    for zone in map(shlex.quote, host["firewall"]["zones"]):
+        changes += [f"--zone={zone} --add-rich-rule='rule family=ipv{ipaddress.ip_address(peer).version} "
+                    f"source address={peer} service name=skep accept'" for peer in peers]
+        changes += [f"--zone={zone} --add-service=http --add-service=https"] if host["agent"] else []
+    if host["agent"]:  # firewalld would refuse what leaves the tunnels, and the tasks' own connections.
+        changes.append("--zone=trusted --add-interface=sk+")
+    return [f"firewall-cmd --permanent {change}" for change in changes] + ["firewall-cmd --reload"]
+
+
+def firewall_advice(hosts: Hosts, planned: Plan, sent: list[dict[str, str]], marks: dict[str, list[str]]) -> list[str]:
+    """Returns the commands for each host with closed ports. A new host always gets those that no probe can check."""
+    found, unknown = [], []
+    for name, host in hosts.items():
+        peers = sorted({hosts[path["source"]]["ip"] for path in sent
+                        if path["target"] == name and path["mark"] not in marks[name]} - {""})
+        ports = planned["ports"][name]
+        rules = [port for port in ports["control"] + ports["data"] if port not in planned["tunnels"]]
+        rules += [planned["tunnel_rule"], *MIRROR_RULES] if host["agent"] else []
+        kind = host["firewall"].get("name")
+        if not kind:
+            unknown += [name] if peers else []
+        elif peers or host["new"] and host["agent"]:
+            commands = (ufw_commands if kind == "ufw" else firewalld_commands)(host, peers, rules)
+            purpose = "To admit the cluster's traffic" if peers else "Unless you have opened it for HTTPS and mirrors"
+            found += [f"{kind} is active on {name}. {purpose}, run there as root:", *(f"  {c}" for c in commands)]
+    if unknown:
+        found.append(f"Ports of {', '.join(unknown)} are closed, but neither ufw nor firewalld is active there. Look "
+                     "at the provider's firewall, and at what nft list ruleset and iptables -S print. For HTTPS, also "
+                     'open 80/tcp and 443/tcp to everyone. "Firewalls" in the manual has a table for nftables.')
+    return found
 
 
 def fitting(files: list[str], host: Host) -> list[str]:
@@ -233,6 +285,6 @@ def fitting(files: list[str], host: Host) -> list[str]:
 class FilterModule:
     def filters(self) -> dict[str, Any]:
         return {"skep_ip": ip_of, "skep_plan": plan, "skep_problems": problems, "skep_paths": paths,
-                "skep_fitting": fitting,
+                "skep_fitting": fitting, "skep_firewall_advice": firewall_advice,
                 "skep_missing_rules": missing_rules, "skep_mirror_warnings": mirror_warnings, "skep_records": records,
                 "skep_private_addresses": private_addresses, "skep_overview": overview, "skep_warnings": warnings}

@@ -47,6 +47,18 @@ def installed_versions() -> dict[str, str]:
     return {name: version for name, version, status in rows if status.endswith(" ok installed")}
 
 
+def drbd_version(kernel: str) -> str:
+    with suppress(Failure, OSError):
+        return run("modinfo", "-k", kernel, "-F", "version", "drbd").strip()
+    return ""
+
+
+def module_metapackages(packages: set[str]) -> set[str]:
+    """Returns what brings the extra modules with each update of Ubuntu's kernels. The generic ones do that anyway."""
+    flavours = re.findall(r"^linux-image-(?!\d|unsigned|extra|generic)(.+)", "\n".join(packages), re.MULTILINE)
+    return {f"linux-{'image' if name.startswith('virtual') else 'modules'}-extra-{name}" for name in flavours}
+
+
 class Packages:
     def __init__(self, module: Any) -> None:
         self.module = module
@@ -59,15 +71,18 @@ class Packages:
         except Failure as failure:
             self.module.warn(str(failure))
 
+    def update(self) -> None:
+        if not self.updated and not self.module.check_mode:
+            self.updated = True
+            # An offline host may already have all required packages.
+            self.attempt("apt-get", "-q", "update", "-o", "Acquire::Retries=0")
+
     def apt_install(self, *arguments: str) -> None:
         self.changed = True
         if self.module.check_mode:
             return
         apt = ["apt-get", "-q", "-y", "--no-remove", "-o", "Dpkg::Options::=--force-confold"]
-        if not self.updated:
-            self.updated = True
-            # An offline host may already have all required packages.
-            self.attempt("apt-get", "-q", "update", "-o", "Acquire::Retries=0")
+        self.update()
         if os.listdir("/var/lib/dpkg/updates") or run("dpkg", "--audit"):
             with suppress(Failure):  # apt supplies missing dependencies below, and reports what remains.
                 run("dpkg", "--force-confold", "--configure", "--pending")
@@ -84,12 +99,38 @@ class Packages:
 
     def prepare(self, engine: list[str], optional: list[str]) -> None:
         # An existing engine is kept, because Debian's package would replace Docker's own and stop its containers.
-        if engine and not shutil.which("dockerd"):
+        if engine and not shutil.which("dockerd") and not os.path.lexists("/snap/bin/docker"):
             self.apt_install(*engine)
         try:
             self.add_missing(optional)
         except Failure as failure:
             self.module.warn(f"The host lacks programs for HTTPS, backups or DNS records. {failure}")
+
+    def add_modules(self, names: set[str], *options: str) -> None:
+        """Skips what the archive lacks: some flavours have no such package, and old versions are withdrawn."""
+        for name in sorted(names - set(installed_versions())):
+            self.update()
+            try:
+                if name in run("apt-cache", "pkgnames", name).split():
+                    self.apt_install("--no-install-recommends", *options, name)
+            except Failure as failure:
+                self.module.warn(f"{failure}\nBefore you use mirrors, correct that and run there: apt install {name}")
+
+    def prepare_kernels(self) -> None:
+        """Ubuntu's virtual and cloud kernels have DRBD in a package that their images leave out."""
+        installed, running = set(installed_versions()), os.uname().release
+        kernels = [path.name.removeprefix("vmlinuz-") for path in Path("/boot").glob("vmlinuz-*")]
+        extras = {f"linux-modules-extra-{kernel}" for kernel in kernels
+                  if f"linux-modules-extra-{kernel}" in installed or not drbd_version(kernel)}
+        if extras:
+            # apt keeps such a package while it keeps the kernel. Without the mark, it would stay for ever.
+            self.add_modules(extras, "--mark-auto")
+            # A metapackage brings the newest kernel, which a hold is meant to prevent.
+            self.add_modules(module_metapackages(installed - set(run("apt-mark", "showhold").split())))
+        if running in kernels and not self.module.check_mode and not drbd_version(running).startswith("8.4."):
+            self.module.warn(f"The running kernel, {running}, lacks DRBD 8.4. Before you use mirrors, remove "
+                             "drbd-dkms if it is installed, and boot a current kernel that has the module, such as "
+                             "that of linux-image-generic.")
 
     def prepare_mirrors(self) -> None:
         """Debian's package has the usage count switched off, and loads the module only at the next boot."""
@@ -97,7 +138,7 @@ class Packages:
             self.add_missing(["drbd-utils", "e2fsprogs"])
         except Failure as failure:
             self.module.warn(f"The host lacks programs for mirrors. {failure}")
-        # Skep names a missing module when a mirror is asked for.
+        self.prepare_kernels()
         if shutil.which("modprobe") and not self.module.check_mode:
             subprocess.run(["modprobe", "-qa", "drbd", "loop"], capture_output=True)
 

@@ -2,7 +2,7 @@
 """An Ansible module that examines a host and the paths to it. It changes nothing.
 
 The argument `step` is one of:
-  describe  Reports the system, the clock and the ports in use as `host`.
+  describe  Reports the system, the clock, the firewall and the ports in use as `host`.
   locks     Warns if another package manager runs, for which skep_packages would wait.
   watch     Starts a process that notes the probes that arrive at `ports`, and reports its name as `watcher`.
   send      Sends a probe along each of `paths`, and reports them with the probe's `mark`.
@@ -109,6 +109,17 @@ def lock_warnings() -> list[str]:
     return []
 
 
+def firewall() -> Result:
+    if output("env", "LC_ALL=C", "LANGUAGE=C", "ufw", "status").startswith("Status: active"):
+        return {"name": "ufw"}
+    if output("firewall-cmd", "--state") != "running":
+        return {}
+    listing = output("firewall-cmd", "--get-default-zone") + "\n" + output("firewall-cmd", "--get-active-zones")
+    zones = [line.split()[0] for line in listing.splitlines() if line[:1].strip()]
+    return {"name": "firewalld", "zones": sorted(set(zones) - {"docker", "trusted"}),
+            "has_service": os.path.exists("/etc/firewalld/services/skep.xml")}
+
+
 def describe(address: str, now: float) -> Result:
     release = platform.freedesktop_os_release()
     offset = time.time() - now
@@ -120,6 +131,8 @@ def describe(address: str, now: float) -> Result:
         "arch": output("dpkg", "--print-architecture"),
         "clock_offset": round(offset),
         "swarm": swarm not in ("", "inactive"),
+        "snap": os.path.lexists("/snap/bin/docker"),
+        "firewall": firewall(),
         "installed": bool(shutil.which("managerd")),
         "identity": os.path.exists("/var/lib/skep/identity/node.pem"),
         "nat": not is_local(address),

@@ -95,3 +95,9 @@
 - name: Check the ports if there are new hosts
   ansible.builtin.include_tasks: ports.yml
   when: skep_grows and ansible_play_hosts | length > 1 and 'ports' not in skep_skip_checks
+
+- name: Say how to open the firewall of a single host
+  ansible.builtin.debug:
+    msg: "{{ skep_profiles | skep_firewall_advice(skep_plan, [], {}) }}"
+  when: skep_grows and ansible_play_hosts | length == 1
+  tags: [stderr]

@@ -34,6 +34,11 @@
         msg: "{{ sent | skep_mirror_warnings(marks) }}"
       when: sent | skep_mirror_warnings(marks) | length > 0
 
+    - name: Say how to open the firewalls
+      ansible.builtin.debug:
+        msg: "{{ skep_profiles | skep_firewall_advice(skep_plan, sent, marks) }}"
+      tags: [stderr]
+
     - name: Check the firewalls
       ansible.builtin.fail:
         msg: "{{ rules + [advice] }}"
