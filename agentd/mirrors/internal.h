@@ -102,6 +102,14 @@ struct disk {
     bool active, usable, frozen;    /* written under the lock, as `mirror` is */
 };
 
+struct next_kernel {
+    /* These two tell which index of modules was judged, so that modinfo runs only after a change.
+     */
+    ino_t index_inode;
+    time_t index_changed_s;
+    char lack[ERR_MESSAGE_BYTES_MAX]; /* "": nothing, or not known */
+};
+
 struct mirrors {
     struct mirrors_options o;
     char *run;    /* holds the mount points */
@@ -113,6 +121,7 @@ struct mirrors {
     uint64_t next_slice_ms;
     bool written_since_slice;
     char lack[ERR_MESSAGE_BYTES_MAX];
+    struct next_kernel next_kernel;
     bool has_disks; /* the first survey has listed them */
     bool synced;    /* the second has made their records durable, so they may be obeyed */
     bool has_news, is_leaving, is_outside, shuts_down, guards_tunnels;
@@ -246,6 +255,11 @@ int stamp_read(struct work *w, struct err *e) MUST_CHECK;
 void counters_watch(struct disk *d, const struct drbd_state *drbd, uint64_t now_ms);
 uint64_t counters_attachment(int data_loop);
 
+/* ---- next_kernel.c ---- */
+
+/* Updates k, which begins as zeroes, from the system below root. */
+void next_kernel_check(struct next_kernel *k, const char *root);
+
 /* ---- survey.c ---- */
 
 struct surveyed_disk {
@@ -261,6 +275,7 @@ struct survey {
     char *folder, *run;
     bool lists_disks, syncs, large_sectors;
     struct err lack;
+    struct next_kernel next_kernel;
     uint64_t room_bytes;
     struct surveyed_disk disks[MIRRORS_MAX];
     size_t count;

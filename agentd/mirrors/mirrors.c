@@ -99,7 +99,9 @@ static void survey_done(void *survey)
     m->survey = NULL;
     m->synced |= s->syncs;
     m->has_news |= s->lists_disks || s->syncs || room_bytes != m->support.room_bytes ||
-                   strcmp(m->lack, s->lack.message) != 0;
+                   strcmp(m->lack, s->lack.message) != 0 ||
+                   strcmp(m->next_kernel.lack, s->next_kernel.lack) != 0;
+    m->next_kernel = s->next_kernel;
     m->support.room_bytes = room_bytes;
     m->support.large_sectors = s->large_sectors;
     plain_format(m->lack, sizeof(m->lack), "%s", s->lack.message);
@@ -118,6 +120,7 @@ static void start_survey(struct mirrors *m, uint64_t now_ms)
     s->mirrors = m;
     s->folder = xstrdup(m->folder);
     s->run = xstrdup(m->run);
+    s->next_kernel = m->next_kernel;
     s->lists_disks = !m->has_disks;
     s->syncs = m->has_disks && !m->synced;
     s->job = job_launch(m->o.loop, survey_run, survey_done, s, NULL);
@@ -367,6 +370,7 @@ struct mirrors *mirrors_new(const struct mirrors_options *o)
     m->run = xasprintf("%s/mirrors", o->run_dir);
     skep__mirror_support__init(&m->support);
     m->support.lack = m->lack;
+    m->support.boot_lack = m->next_kernel.lack;
     m->support.proves = true;
     (void)pthread_mutex_init(&m->lock, NULL);
     if (readlink(link, folder, sizeof(folder) - 1) > 0) {

@@ -1,4 +1,4 @@
-/* Finds out whether this host can hold mirrors, and which disks it has. It starts no program. */
+/* Finds out whether this host can hold mirrors, and which disks it has. */
 #include "agentd/mirrors/internal.h"
 
 #include <string.h>
@@ -38,7 +38,7 @@ static int check_host(struct err *e)
     if (buf_read_file(&proc, DRBD_PROC, NULL) < 0)
         return err_set(e, ERR_UNSUPPORTED,
                        "the kernel's module drbd is not loaded; run 'modprobe drbd' there, and if "
-                       "that fails, install a kernel that has it");
+                       "that fails, install linux-modules-extra-$(uname -r) or another kernel");
     if (strncmp(buf_str(&proc), "version: 8.4.", strlen("version: 8.4.")) != 0)
         return err_set(e, ERR_UNSUPPORTED,
                        "the loaded module drbd is not version 8.4; use the kernel's own module");
@@ -91,6 +91,7 @@ void survey_run(void *survey, struct job *job)
     if (check_host(&s->lack) == 0 || has_folder)
         s->room_bytes = files_room_bytes(place);
     s->large_sectors = storage_has_large_sectors(place);
+    next_kernel_check(&s->next_kernel, "/");
 }
 
 void survey_free(void *survey)

@@ -17,7 +17,7 @@ struct description {
     void *ctx;
     char fault[FAULT_COUNT][FAULT_BYTES_MAX]; /* the reason for each; "" while it works */
     char no_proxy[FAULT_BYTES_MAX];
-    char mirrors_lack[FAULT_BYTES_MAX];
+    char mirrors_lack[FAULT_BYTES_MAX], boot_lack[FAULT_BYTES_MAX];
     Skep__MirrorSupport mirrors;
     struct arena arena;
     Skep__NodeDescription *message;
@@ -154,7 +154,9 @@ void description_set_mirrors(struct description *ds, const Skep__MirrorSupport *
         (ds->message->mirrors != NULL && message_equal(&support->base, &ds->mirrors.base)))
         return;
     plain_format(ds->mirrors_lack, sizeof(ds->mirrors_lack), "%s", support->lack);
+    plain_format(ds->boot_lack, sizeof(ds->boot_lack), "%s", support->boot_lack);
     ds->mirrors = *support;
+    ds->mirrors.boot_lack = ds->boot_lack;
     ds->mirrors.lack = ds->mirrors_lack;
     ds->message->mirrors = &ds->mirrors;
     changed(ds);

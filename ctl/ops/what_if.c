@@ -247,6 +247,27 @@ int what_if_warn_of_images(struct context *c, const Skep__PlanResponse *plan, js
     return rc;
 }
 
+/* People also ask before a reboot, and then expect the host's copies to come back. */
+static void add_reboot_warnings(struct arena *a, const struct what_if *w, json_t *report)
+{
+    json_auto_t *warnings = json_array();
+
+    for (size_t i = 0; w->view.mirrors.count > 0 && i < w->view.nodes.count; i++) {
+        const Skep__Node *node = w->view.nodes.items[i]->node;
+        const Skep__NodeDescription *d = node->description;
+
+        if (!data_is_lost(&w->loss, node->id) || d == NULL || d->mirrors == NULL ||
+            d->mirrors->boot_lack[0] == '\0')
+            continue;
+        const char *text = arena_printf(a, "%s could hold no mirror after a reboot. %s",
+                                        d->hostname, d->mirrors->boot_lack);
+
+        (void)json_array_append_new(warnings, text_json(a, text));
+    }
+    if (json_array_size(warnings) > 0)
+        (void)json_object_set(report, "RebootWarnings", warnings);
+}
+
 json_t *what_if_report(struct arena *a, const struct what_if *w)
 {
     const Skep__PlanLoss *loss = w->loss.planned;
@@ -282,6 +303,7 @@ json_t *what_if_report(struct arena *a, const struct what_if *w)
                   "Folders", folders);
 
     add_volumes(a, w, report);
+    add_reboot_warnings(a, w, report);
     if (json_array_size(mirrors) > 0)
         (void)json_object_set(report, "Mirrors", mirrors);
     return report;

@@ -22,7 +22,11 @@ static int node_what_if(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (flags_string(c->flags, "format")[0] != '\0')
         return output_object(c, report);
+    const json_t *warnings = json_object_get(report, "RebootWarnings");
+
     what_if_print(c->out, report);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        (void)fprintf(c->err, "Warning: %s.\n", json_string_value(json_array_get(warnings, i)));
     json_decref(report);
     return 0;
 }

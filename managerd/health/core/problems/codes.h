@@ -19,6 +19,7 @@
     X(NODE_DISK_FULL, "node-disk-full", "node", WARNING)                                           \
     X(NODE_IMPAIRED, "node-impaired", "node", WARNING)                                             \
     X(MANAGER_UNPREPARED, "manager-unprepared", "node", WARNING)                                   \
+    X(NODE_REBOOT_UNSAFE, "node-reboot-unsafe", "node", WARNING)                                   \
     X(NODE_UNPREPARED, "node-unprepared", "node", WARNING)                                         \
     X(CERTIFICATE_EXPIRING, "certificate-expiring", "node", WARNING)                               \
     X(PATH_FAILING, "path-failing", "node", CRITICAL)                                              \

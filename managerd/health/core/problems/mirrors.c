@@ -269,6 +269,24 @@ void find_in_unmirrored(struct scan *s, const void *object)
                 name, why);
 }
 
+void find_in_next_kernel(struct scan *s, const void *object)
+{
+    const Skep__Node *node = object;
+    const Skep__NodeDescription *d = node->description;
+    struct few names = { 0 };
+
+    if (!node_is_ready(node) || d == NULL || d->mirrors == NULL || d->mirrors->boot_lack[0] == '\0')
+        return;
+    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_MIRROR); o != NULL;
+         o = store_next(s->store, o)) {
+        if (mirror_side_on((const Skep__Mirror *)o, node->id) != NULL)
+            few_add(&names, object_name(o));
+    }
+    if (names.count > 0)
+        scan_report(s, PROBLEM_NODE_REBOOT_UNSAFE, "could not use its mirrors after a reboot",
+                    "%s. It holds %s", d->mirrors->boot_lack, few_text(s->arena, &names));
+}
+
 void find_leaderless_mirrors(struct scan *s)
 {
     struct few names = { 0 };

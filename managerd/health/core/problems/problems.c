@@ -28,6 +28,7 @@ static const struct source {
     { SKEP__KIND__KIND_VOLUME, find_in_volume },
     { SKEP__KIND__KIND_VOLUME, find_in_unmirrored },
     { SKEP__KIND__KIND_MIRROR, find_in_mirror },
+    { SKEP__KIND__KIND_NODE, find_in_next_kernel },
     { SKEP__KIND__KIND_SERVICE, find_in_service },
     { SKEP__KIND__KIND_CLUSTER, find_in_task_faults },
     { SKEP__KIND__KIND_CLUSTER, find_in_routes },

@@ -67,7 +67,7 @@ source_fn find_in_node, find_in_heartbeats;                                     
 source_fn find_in_fitness;                                                         /* fitness.c */
 source_fn find_in_service, find_in_task_faults;                                    /* services.c */
 source_fn find_in_volume;                                                          /* volumes.c */
-source_fn find_in_mirror, find_in_unmirrored;                                      /* mirrors.c */
+source_fn find_in_mirror, find_in_unmirrored, find_in_next_kernel;                 /* mirrors.c */
 source_fn find_in_floating;                                                        /* floating.c */
 source_fn find_in_routes;                                                          /* routes.c */
 source_fn find_in_dns;                                                             /* dns.c */

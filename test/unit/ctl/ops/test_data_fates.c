@@ -147,3 +147,21 @@ TEST_LOOP(cluster_remove_prints_the_fate, 0, data_situation_count)
     }
     says(text, s->removal);
 }
+
+TEST(what_if_warns_of_the_next_kernel_of_the_host_in_question)
+{
+    static const struct data_situation unsafe = { .name = "",
+                                                  .spec = "mirror.name=shop mirror.size_bytes=1000",
+                                                  .mirror = "",
+                                                  .n3 = "description.mirrors.boot_lack=oops" };
+
+    data_situation_store(&f, s = &unsafe);
+    const struct what_if other = lose("n1"), own = lose("n3");
+    json_auto_t *quiet = what_if_report(&f.arena, &other);
+    json_auto_t *report = what_if_report(&f.arena, &own);
+
+    ck_assert_ptr_null(json_object_get(quiet, "RebootWarnings"));
+    ck_assert_pstr_eq(
+        json_string_value(json_array_get(json_object_get(report, "RebootWarnings"), 0)),
+        "n3 could hold no mirror after a reboot. oops");
+}

@@ -165,6 +165,8 @@ static const struct row {
     { "mirror-not-compared:web",
       .mirror = "comparing.advanced_at=999h comparing.findings.error=x" },
     { "", .mirror = "comparing.advanced_at=999h comparing.findings.free_bytes=4096" },
+    { "node-reboot-unsafe:m2", .mirror = "", .node = "description.mirrors.boot_lack=oops" },
+    { "", .node = "description.mirrors.boot_lack=oops" },
     { "mirror-not-grown:web", .mirror = "spec.size_bytes=2000 error=oops" },
     { "", .mirror = "removing=true sides[1].state=STALE" },
     { "volume-not-moved:data", .mirror = "", .volume = "mirror_id=d mirror_error=oops" },
