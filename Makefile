@@ -38,6 +38,7 @@ FOLDERS := $(filter-out agentd/tasks/gate test/sim/link,\
 GATE := $(B)/skep-gate
 API := $(B)/skep-api
 TAR := $(B)/skep-tar
+FLOATING := $(B)/skep-floating
 CLIENT := $(B)/ctl $(API) $(TAR)
 CLIENT_PACKAGES := libprotobuf-c jansson yaml-0.1 libmicrohttpd libarchive libpcre2-8
 DAEMON_PACKAGES := libmnl libnftables libcurl libsystemd libxxhash zlib
@@ -87,7 +88,7 @@ SIM := $(if $(wildcard test/sim/main.c),$(B)/sim)
 all: programs
 
 # What is installed; tests need more packages.
-programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API) $(TAR)
+programs: $(PROGRAMS:%=$(B)/%) $(GATE) $(API) $(TAR) $(FLOATING)
 client: $(CLIENT)
 
 # ---- building ------------------------------------------------------------------------------------
@@ -268,7 +269,7 @@ DEB_TEST = $(DEB_UNIT) $(DEB_DEMO) $(DEB_INTEGRATION) $(DEB_VM) clang clang-form
            docker-compose docker-registry libfaketime apache2-utils man-db iperf3 systemd-container openssh-server sudo \
            ansible-core python3-apt python3-yaml python3-docker chromium chromium-driver python3-selenium fonts-dejavu-core npm \
            golang-cfssl flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis \
-           wrk python3-grpcio python3-websockets lintian drbd-utils btrfs-progs xfsprogs libarchive-tools ufw
+           wrk python3-grpcio python3-websockets lintian drbd-utils btrfs-progs xfsprogs libarchive-tools ufw hcloud-cli
 .PHONY: deps-build deps-demo deps-check
 deps:
 	@deploy/deps.sh $(sort $(DEB_BUILD) $(DEB_TEST))

@@ -50,7 +50,8 @@ CONTROL
 usr=$work/skep/usr
 make -s install DESTDIR="$work/skep" PREFIX=/usr ARCH="$arch"
 mv "$usr/share/zsh/site-functions" "$usr/share/zsh/vendor-completions" # where Debian's zsh looks
-"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded --remove-section=.comment "$usr"/bin/* "$usr"/libexec/skep/*
+"$DEB_HOST_GNU_TYPE-strip" --strip-unneeded --remove-section=.comment "$usr"/bin/* \
+    "$usr/libexec/skep/skep-api" "$usr/libexec/skep/skep-gate" "$usr/libexec/skep/skep-tar"
 gzip -9n "$usr"/share/man/man*/*
 # Only names and contents count, because the bytes of the archive may depend on the versions of tar and gzip.
 source_id=$({ tar -tf "$usr/share/skep/source.tar.gz" && tar -xOf "$usr/share/skep/source.tar.gz"; } | sha256sum | cut -c 1-16)
@@ -79,7 +80,7 @@ for script in preinst postinst prerm postrm; do install -D -m 0755 "deploy/deb_$
 # drbd-utils is only suggested, because it recommends a mail server, which apt would then install on every host.
 pack skep <<CONTROL
 Depends: $needs, nftables, iproute2, rsync, tzdata
-Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client, e2fsprogs
+Recommends: docker.io | docker-ce, haproxy, uacme, ca-certificates, restic, openssh-client, e2fsprogs, python3
 Suggests: docker-buildx | docker-buildx-plugin, ansible-core, lexicon, python3-dnspython, drbd-utils
 Conflicts: skep-client
 Replaces: skep-client

@@ -6,10 +6,13 @@ SHARE := $(PREFIX)/share
 LIBEXECDIR := $(PREFIX)/libexec/skep
 UNITS := $(patsubst deploy/systemd/%.in,%,$(wildcard deploy/systemd/*.in))
 
+$(FLOATING): deploy/skep_floating.py
+	@install -D -m 0755 $< $@
+
 install: programs
 	install -d $(DESTDIR)$(BINDIR) $(DESTDIR)$(UNITDIR) $(DESTDIR)$(LIBEXECDIR)
 	install -m 0755 $(PROGRAMS:%=$(B)/%) $(DESTDIR)$(BINDIR)
-	install -m 0755 $(GATE) $(API) $(TAR) $(DESTDIR)$(LIBEXECDIR)
+	install -m 0755 $(GATE) $(API) $(TAR) $(FLOATING) $(DESTDIR)$(LIBEXECDIR)
 	for u in $(UNITS); do sed 's,@BINDIR@,$(BINDIR),' deploy/systemd/$$u.in >$(DESTDIR)$(UNITDIR)/$$u && \
 	    chmod 0644 $(DESTDIR)$(UNITDIR)/$$u || exit 1; done
 	# A service for each socket: one for all would open those that nobody enabled.
@@ -25,7 +28,7 @@ uninstall:
 	rm -f $(addprefix "$(DESTDIR)$(BINDIR)"/,$(PROGRAMS)) "$(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf" \
 	    $(addprefix "$(DESTDIR)$(UNITDIR)"/,$(UNITS) skep-api-read-only.service skep-api-tls.service) \
 	    $(addprefix "$(DESTDIR)$(SHARE)"/,bash-completion/completions/ctl zsh/site-functions/_ctl fish/vendor_completions.d/ctl.fish)
-	rm -f $(addprefix "$(DESTDIR)$(LIBEXECDIR)"/,$(notdir $(GATE) $(API) $(TAR))) "$(DESTDIR)$(SHARE)/skep/source.tar.gz"
+	rm -f $(addprefix "$(DESTDIR)$(LIBEXECDIR)"/,$(notdir $(GATE) $(API) $(TAR) $(FLOATING))) "$(DESTDIR)$(SHARE)/skep/source.tar.gz"
 	rm -rf $(addprefix "$(DESTDIR)$(SHARE)"/skep/ansible/,skep.yml remove.yml hosts.example.ini become_plugins callback_plugins roles/skep)
 	rmdir "$(DESTDIR)$(LIBEXECDIR)" $(addprefix "$(DESTDIR)$(SHARE)"/,skep/ansible/roles skep/ansible skep) 2>/dev/null || :
 	grep -lsZ '^\.TH .* "Skep manual"$$' "$(DESTDIR)$(SHARE)"/man/man1/ctl*.1 "$(DESTDIR)$(SHARE)"/man/man8/*d.8 | xargs -0r rm

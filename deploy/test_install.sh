@@ -14,6 +14,7 @@ check "the kernel's limits are installed" test -s "$tree/usr/lib/sysctl.d/60-ske
 check "ctl finds the installed API server" sh -c "'$tree/usr/bin/ctl' api 2>&1 | grep -q 'nowhere to listen'"
 says_not "ctl loads no HTTP library at its start" 'microhttpd|libcurl' ldd "$tree/usr/bin/ctl"
 check "skep-tar is installed" test -x "$tree/usr/libexec/skep/skep-tar"
+refuses "the floating hooks run from there" "Usage: skep-floating" "$tree/usr/libexec/skep/skep-floating"
 says_not "agentd loads no libarchive" libarchive ldd "$tree/usr/bin/agentd"
 check "the gate is installed" test -x "$tree/usr/libexec/skep/skep-gate"
 refuses "the gate needs nothing of an image" "not a dynamic" ldd "$tree/usr/libexec/skep/skep-gate"

@@ -1,17 +1,24 @@
 #include "managerd/entrance/floating_hook.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/linux/job.h"
+#include "common/linux/needs.h"
 #include "common/log.h"
+#include "common/model/floating_move.h"
 #include "common/spawn.h"
 #include "common/thread.h"
 #include "managerd/entrance/core/floating.h"
 #include "managerd/images/logins/helper.h"
 #include "managerd/model/floating.h"
 
-enum { HOOK_MS_MAX = 30 * 1000, OUTPUT_BYTES_MAX = 256 << 10 };
+#define PYTHON "/usr/bin/python3"
+
+enum { OUTPUT_BYTES_MAX = 256 << 10 };
 
 struct floating_hook {
     struct loop *loop;
@@ -44,41 +51,75 @@ void floating_hook_free(struct floating_hook *h)
     free(h);
 }
 
+/* The owner's program of the same name comes first. */
+static bool is_shipped(const char *hook, const char *path)
+{
+    return (strcmp(hook, "hetzner") == 0 || strcmp(hook, "digitalocean") == 0) &&
+           access(path, F_OK) < 0;
+}
+
 /* The program gets nothing of managerd's environment. */
-static int run_program(struct arena *a, const struct floating_call *c, int cancel_fd, struct err *e)
+static int run_program(struct arena *a, const char *const *argv, int limit_ms, const int *cancel_fd,
+                       struct err *e)
 {
     CLEANUP_BUF struct buf output = BUF_INIT(OUTPUT_BYTES_MAX);
-    const char *path = arena_printf(a, "%s/%s", FLOATING_HOOK_DIR, c->hook);
-    const char *const argv[] = { path, c->address, c->hostname, c->node_address, NULL };
     const char *const env[] = { HELPER_PATH, NULL };
     const struct spawn s = { .argv = argv,
                              .env = env,
                              .streams = { SPAWN_NULL, SPAWN_WITH_ERRORS, SPAWN_PIPE },
                              .own_group = true };
-    const struct spawn_watch w = { .deadline_ms = clock_now_ms() + HOOK_MS_MAX,
-                                   .cancel_fd = &cancel_fd,
+    const struct spawn_watch w = { .deadline_ms = clock_now_ms() + (uint64_t)limit_ms,
+                                   .cancel_fd = cancel_fd,
                                    .errors = &output };
     struct child child;
-    int rc = helper_check_program(path, e);
+    int rc = spawn_run(&s, &w, &child, e);
 
-    if (rc == 0)
-        rc = spawn_run(&s, &w, &child, e);
     if (rc == -ERR_TIMEOUT)
-        return err_set(e, ERR_TIMEOUT, "the hook did not finish within %d s", HOOK_MS_MAX / 1000);
+        return err_set(e, ERR_TIMEOUT, "the hook did not finish within %d s", limit_ms / 1000);
     if (rc < 0 || child.status == 0)
         return rc;
     const char *line = helper_last_line(a, buf_str(&output));
 
-    return err_set(e, ERR_UNAVAILABLE, "the hook exited with status %d%s%s", child.status,
-                   line[0] != '\0' ? ": " : "", line);
+    return err_set(e, child.status == EX_TEMPFAIL ? ERR_UNAVAILABLE : ERR_PRECONDITION,
+                   "the hook exited with status %d%s%s", child.status, line[0] != '\0' ? ": " : "",
+                   line);
+}
+
+/* A call without an address is a check, which only the shipped hooks understand. */
+static int call_hook(const struct floating_call *c, int limit_ms, const int *cancel_fd,
+                     struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const char *path = arena_printf(&a, "%s/%s", FLOATING_HOOK_DIR, c->hook);
+
+    thread_drop_priority(); /* the program would inherit it */
+    if (!is_shipped(c->hook, path)) {
+        const char *const argv[] = { path, c->address, c->hostname, c->node_address, NULL };
+        int rc = helper_check_program(path, e);
+
+        return rc < 0 || c->address == NULL ? rc : run_program(&a, argv, limit_ms, cancel_fd, e);
+    }
+    if (access(PYTHON, X_OK) < 0)
+        return err_set(e, ERR_NOT_FOUND, PYTHON " is missing; install the package python3");
+    CLEANUP_FREE char *program = spawn_find("skep-floating", e);
+    const char *token = arena_printf(&a, "%s.token", path);
+    const char *const argv[] = { program,     c->hook,         token, c->address,
+                                 c->hostname, c->node_address, NULL };
+
+    return program != NULL ? run_program(&a, argv, limit_ms, cancel_fd, e) : -ERR_NOT_FOUND;
+}
+
+int floating_hook_check(const char *name, struct err *e)
+{
+    return call_hook(&(struct floating_call){ .hook = name }, NEEDS_CHECK_MS_MAX, NULL, e);
 }
 
 static void run_job(void *ctx, struct job *job)
 {
     struct floating_hook *h = ctx;
+    const int cancel_fd = job_cancel_fd(job);
 
-    thread_drop_priority(); /* the program would inherit it */
-    if (run_program(&h->arena, &h->call, job_cancel_fd(job), &h->error) == 0)
+    if (call_hook(&h->call, FLOATING_CALL_MS, &cancel_fd, &h->error) == 0)
         h->error = (struct err){ 0 };
 }
 

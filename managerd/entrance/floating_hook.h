@@ -11,5 +11,8 @@ void floating_hook_free(struct floating_hook *h);
 void floating_hook_run(struct floating_hook *h);
 /* Ends the running call, because the next leader makes its own. */
 void floating_hook_cancel(struct floating_hook *h);
+/* Checks that this host has the hook, and that the provider accepts a shipped hook's token. It
+ * blocks, and is a need_check_fn. */
+int floating_hook_check(const char *name, struct err *e) MUST_CHECK;
 
 #endif

@@ -5,6 +5,7 @@
 #include "common/message.h"
 #include "common/restic/launch.h"
 #include "managerd/consensus/zone_file.h"
+#include "managerd/entrance/floating_hook.h"
 #include "managerd/health/delivery.h"
 #include "managerd/health/part.h"
 #include "managerd/host/options.h"
@@ -75,15 +76,6 @@ static void add_certificates(struct need_list *l, struct arena *a, const struct 
                  purpose);
 }
 
-static void add_floating_hook(struct need_list *l, struct arena *a, const struct store *s)
-{
-    const char *hook = floating_settings(s)->hook;
-
-    if (hook[0] != '\0')
-        need_add(l, helper_check_program, arena_printf(a, "%s/%s", FLOATING_HOOK_DIR, hook),
-                 "move the floating address");
-}
-
 /* A receiver that fails is a problem already, and a missing heartbeat is its monitor's alarm. */
 static void add_receivers(struct need_list *l, struct arena *a, const struct store *s)
 {
@@ -142,7 +134,9 @@ Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a)
         add_certificates(l, a, s);
         if (dns_settings_of(s) != NULL && !backup_is_rehearsal(s))
             need_add(l, lexicon_check_installed, dns_settings_of(s)->provider, "keep DNS records");
-        add_floating_hook(l, a, s);
+        if (floating_settings(s)->hook[0] != '\0')
+            need_add(l, floating_hook_check, floating_settings(s)->hook,
+                     "move the floating address");
         add_credentials(l, a, calls);
         add_receivers(l, a, s);
         add_schedules(l, a, s);

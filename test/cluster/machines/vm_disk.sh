@@ -137,7 +137,7 @@ build() {
 
 [ "$(dpkg --print-architecture)" = amd64 ] || { echo "vm_disk.sh: virtual machines need an amd64 system" >&2 && exit 1; }
 inputs=("$here"/{vm_disk,empty_disk,initramfs}.sh "${archives[@]}")
-[ "$kind" = empty ] || inputs+=(build/release/{managerd,agentd,ctl,skep-api,skep-gate,skep-tar} deploy/{*.sh,systemd/*,sysctl/*})
+[ "$kind" = empty ] || inputs+=(build/release/{managerd,agentd,ctl,skep-api,skep-floating,skep-gate,skep-tar} deploy/{*.sh,systemd/*,sysctl/*})
 folder=$cache/disk-$kind-$system-$(cat "${inputs[@]}" | sha256sum | cut -c 1-16)
 mkdir -p "$cache"
 exec 9>"$cache/lock"

@@ -59,6 +59,13 @@ install -D /dev/stdin /etc/skep/floating-hooks/cloud <<'HOOK'
 #!/bin/sh
 exec curl -fsS -o "$(mktemp)" "https://ns.example.com:8443/assign/$1/$2"
 HOOK
+
+# For a shipped hook, files say that the address is at this host.
+mkdir -p v2/reserved_ips
+echo '{"droplets": [{"id": 1, "name": "m1", "networks": {}}]}' | tee 'v2/droplets?per_page=1' >'v2/droplets?per_page=50&page=1'
+echo '{"reserved_ip": {"droplet": {"id": 1}}}' >v2/reserved_ips/10.78.0.50
+systemd-run --same-dir openssl s_server -WWW -accept 10.78.0.1:8444 -cert api.pem -key api.key
+printf 'lab\nhttps://ns.example.com:8444/v2\n' | install -m 600 /dev/stdin /etc/skep/floating-hooks/digitalocean.token
 SCRIPT
 }
 
@@ -73,6 +80,8 @@ eventually 30 "Knot serves the zone" has_record ns 10.78.0.1 || finish
 check "lexicon tries the settings" on m1 ctl dns configure --provider ddns --zone example.com --env-file /srv/providers/env
 check "a floating address with a hook" on m1 ctl cluster update --floating-address 10.78.0.50 --floating-hook cloud
 eventually 60 "the hook calls the provider" hook_succeeded
+check "a shipped hook" on m1 ctl cluster update --floating-hook digitalocean
+eventually 60 "succeeds too" on m1 "ctl status | grep '10.78.0.50 is held by m1'"
 check "the host has a public address" on m1 ctl node update --label-add public-address=10.78.0.1 m1
 check "a route" on m1 ctl service create -d --no-resolve-image --name web --replicas 0 --https web.example.com:80 busybox
 eventually 60 "lexicon makes its record" has_record web '10.78.0.[0-9]*'
