@@ -57,6 +57,8 @@ static void on_address(void *ctx, const struct nlmsghdr *nlh)
         .floats = nl_number(nl_attribute(nlh, sizeof(*m), IFA_RT_PRIORITY)) == TAG,
     };
 
+    /* If the owner configures an IPv6 address over ours, the tag stays, but not the deprecation. */
+    a.floats &= !is_v6 || (m->ifa_flags & IFA_F_DEPRECATED) != 0;
     if (!nl_copy(local != NULL ? local : nl_attribute(nlh, sizeof(*m), IFA_ADDRESS),
                  a.net.address.bytes, ip_bytes(&a.net.address)))
         return;

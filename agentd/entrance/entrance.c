@@ -14,6 +14,7 @@
 #include "agentd/part/part.h"
 #include "common/log.h"
 #include "common/message.h"
+#include "common/model/floating_move.h"
 #include "common/model/subnet_edge.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
@@ -30,6 +31,7 @@ enum {
     SHUTDOWN_CHOICE_MS = 3000,
     SHUTDOWN_ARRIVAL_MS = 20 * 1000,
     SHUTDOWN_FINISH_MS = 3000,
+    SHUTDOWN_ELECTION_MS = 15 * 1000, /* without a leader, while a hook moves the address */
 };
 
 /* Holds the floating address of one family. */
@@ -40,9 +42,11 @@ struct slot {
     struct ip former;
     struct id holder;
     uint32_t rivals, announcements_left;
-    bool confirmed; /* the role comes from the present session */
-    bool wanted;    /* the address belongs on this host */
-    int device;     /* that has it; 0 = none */
+    bool by_hook, hook_is_moving;
+    bool configured; /* the host's owner has added the address */
+    bool confirmed;  /* the role comes from the present session */
+    bool wanted;     /* the address belongs on this host */
+    int device;      /* that has it; 0 = none */
     struct ip link_address;
     struct err error, failure; /* the second lasts until retry_ms */
     uint64_t retry_ms;
@@ -74,6 +78,21 @@ static struct slot *slot_of(struct entrance *en, const struct ip *ip)
 
 /* ---- where an address goes ---- */
 
+/* Tells whether this is a floating address that the owner has added for a provider. The only
+ * address of a network card is the host's own, which no other host may claim. */
+static bool is_configured(struct entrance *en, const struct host_address *a)
+{
+    const struct slot *s = slot_of(en, &a->net.address);
+    bool is_extra = a->device == DEVICE_LOOPBACK;
+
+    if (a->floats || !s->by_hook || !ip_equal(&a->net.address, &s->ip))
+        return false;
+    for (const struct host_address *b = en->found.items; b < en->found.items + en->found.count; b++)
+        is_extra |=
+            b != a && !b->floats && b->device == a->device && b->net.address.family == s->ip.family;
+    return is_extra;
+}
+
 /* Returns the device whose subnet has the address, or else that of the default route. It returns 0
  * with s->error if the host cannot have the address. */
 static int choose_device(struct entrance *en, struct slot *s)
@@ -84,7 +103,8 @@ static int choose_device(struct entrance *en, struct slot *s)
 
     for (const struct host_address *a = en->found.items; a < en->found.items + en->found.count;
          a++) {
-        if (a->floats || !ip_net_has(&a->net, &s->ip))
+        s->configured |= is_configured(en, a);
+        if (a->floats || is_configured(en, a) || !ip_net_has(&a->net, &s->ip))
             continue;
         if (ip_equal(&a->net.address, &s->ip))
             mistake = "it is the host's own address";
@@ -207,6 +227,7 @@ static void compare(struct entrance *en, struct slot *s)
     const struct ip none = { .family = s == &en->slots[0] ? IP_V4 : IP_V6 };
 
     s->error = (struct err){ 0 };
+    s->configured = false;
     int device = s->ip.family != 0 ? choose_device(en, s) : 0;
     bool is_on_link = device != 0 && s->link_address.family != 0;
     bool relays = is_on_link && s->role == ROLE(HOLD) && s->former.family == s->ip.family;
@@ -226,9 +247,12 @@ static void compare(struct entrance *en, struct slot *s)
     if (s->wanted && s->confirmed && !en->no_healing &&
         loop_now_ms(en->loop) <= en->heard_ms + MAX(en->heartbeat_ms, (uint32_t)SILENCE_MS_MIN))
         addresses_renew(&en->announcing_fd, &s->ip);
-    put_on(en, s, s->wanted ? device : 0);
+    put_on(en, s, s->wanted && !s->configured ? device : 0);
+    if (s->wanted && s->configured)
+        s->device = device;
+    /* A host that has the address would test itself instead of the holder. */
     en->facts.floating[s - en->slots] =
-        (struct floating_fact){ s->ip, s->wanted ? (struct id){ "" } : s->holder,
+        (struct floating_fact){ s->ip, s->wanted || s->configured ? (struct id){ "" } : s->holder,
                                 is_on_link ? device : 0 };
     if (s->announcements_left > 0) {
         s->announcements_left--;
@@ -255,7 +279,8 @@ static void report(struct entrance *en)
 
     r.assigned = en->assigned;
     for (size_t i = 0; i < en->found.count && r.n_own_addresses < OWN_REPORTED_MAX; i++) {
-        if (!en->found.items[i].floats && has_address(en))
+        if (!en->found.items[i].floats && !is_configured(en, &en->found.items[i]) &&
+            has_address(en))
             LIST_ADD(&a, r.n_own_addresses, r.own_addresses,
                      arena_strdup(&a, ip_net_format(&en->found.items[i].net, text)));
     }
@@ -325,6 +350,8 @@ static bool assign(struct slot *s, const Skep__FloatingAssignment *given, const 
     if (given == NULL)
         return changed;
     (void)snprintf(s->holder.s, sizeof(s->holder.s), "%s", given->holder_id);
+    s->by_hook = given->by_hook;
+    s->hook_is_moving = given->hook_is_moving;
     if (ip_parse(given->former_address, &former, NULL) < 0)
         former = (struct ip){ 0 };
     if (s->confirmed && s->role == given->role && s->rivals == given->rivals &&
@@ -381,11 +408,15 @@ static void entrance_doubt(struct agent *ag)
 bool entrance_delays_shutdown(const struct entrance *en, uint64_t began_ms)
 {
     for (const struct slot *s = en->slots; s < en->slots + ARRAY_LEN(en->slots); s++) {
-        uint64_t until_ms = s->role == ROLE(HOLD)   ? began_ms + SHUTDOWN_CHOICE_MS
+        bool awaits_hook = s->role == ROLE(KEEP) && s->hook_is_moving;
+        bool is_led = s->confirmed ||
+                      (awaits_hook && loop_now_ms(en->loop) < en->heard_ms + SHUTDOWN_ELECTION_MS);
+        uint64_t until_ms = awaits_hook             ? began_ms + FLOATING_MOVE_MS
+                            : s->role == ROLE(HOLD) ? began_ms + SHUTDOWN_CHOICE_MS
                             : s->role == ROLE(KEEP) ? began_ms + SHUTDOWN_ARRIVAL_MS
                                                     : s->role_ms + SHUTDOWN_FINISH_MS;
 
-        if (s->device != 0 && s->confirmed && loop_now_ms(en->loop) < until_ms)
+        if (s->device != 0 && is_led && loop_now_ms(en->loop) < until_ms)
             return true;
     }
     return false;

@@ -63,14 +63,14 @@ static bool names(const char *text, const struct ip *ip)
     return ip_net_parse_host(text, &net, NULL) == 0 && ip_equal(&net.address, ip);
 }
 
-bool floating_is_own(const Skep__Node *node, const struct ip *ip)
+bool floating_is_own(const Skep__Node *node, const struct ip *ip, bool further)
 {
     const Skep__FloatingReport *report = report_of(node);
     const Skep__NodeDescription *d = node->description;
     bool owns = (node->status != NULL && names(node->status->address, ip)) ||
                 (d != NULL && d->network != NULL && names(d->network->data_path_address, ip));
 
-    for (size_t i = 0; i < report->n_own_addresses; i++)
+    for (size_t i = 0; further && i < report->n_own_addresses; i++)
         owns |= names(report->own_addresses[i], ip);
     return owns;
 }
@@ -82,7 +82,7 @@ const Skep__Node *floating_owner(const struct store *s, const char *address)
     if (ip_parse(address, &ip, NULL) < 0)
         return NULL;
     EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
-        if (!node_is_down(node) && floating_is_own(node, &ip))
+        if (!node_is_down(node) && floating_is_own(node, &ip, true))
             return node;
     }
     return NULL;

@@ -18,9 +18,9 @@ const Skep__FloatingAddress *floating_find(const struct store *s, const char *ad
 /* Returns what the node, which may be NULL, has said about the address, or NULL. */
 const Skep__FloatingStatus *floating_status(const Skep__Node *node, const char *address);
 bool floating_is_on(const Skep__Node *node, const char *address);
-/* Tells whether the node's host has this address as its own. Its further addresses are known only
+/* Tells whether the node's host has this address as its own. Its `further` addresses are known only
  * while the cluster has a floating one. */
-bool floating_is_own(const Skep__Node *node, const struct ip *ip);
+bool floating_is_own(const Skep__Node *node, const struct ip *ip, bool further);
 /* Returns such a node that is not down, or NULL. While there is one, no host gets the address. */
 const Skep__Node *floating_owner(const struct store *s, const char *address);
 /* Tells whether any node has said that it is on the address's link. */

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/model/floating_move.h"
 #include "common/model/node.h"
 #include "ctl/cmd/cluster/removal.h"
 #include "ctl/cmd/node/drain.h"
@@ -273,9 +274,15 @@ static int tell_what_stays(struct ctl *c, const struct roster_node *n, struct er
     return rc;
 }
 
+struct need_wait {
+    const struct roster_node *node;
+    uint64_t began_ms;
+};
+
 static int look_at_needs(struct watch *w, struct context *scratch, struct err *e)
 {
-    const struct roster_node *n = w->ctx;
+    const struct need_wait *wait = w->ctx;
+    const struct roster_node *n = wait->node;
     Skep__Cluster *cluster = NULL;
     struct what_if seen;
     int rc = read_view(scratch, n->id.s, &seen, e);
@@ -286,6 +293,12 @@ static int look_at_needs(struct watch *w, struct context *scratch, struct err *e
         return rc;
     const char *need = removal_need(scratch->arena, &seen, cluster);
 
+    for (size_t i = 0; i < cluster->n_floating; i++) {
+        const Skep__FloatingAddress *f = cluster->floating[i];
+
+        if (!f->arrived && strcmp(f->former_node_id, n->id.s) == 0)
+            w->deadline_ms = wait->began_ms + FLOATING_MOVE_MS;
+    }
     w->done = need == NULL || w->overdue;
     if (need != NULL && w->overdue)
         return err_set(e, ERR_PRECONDITION, "%.40s is still needed. %s", n->name, need);
@@ -295,11 +308,11 @@ static int look_at_needs(struct watch *w, struct context *scratch, struct err *e
 /* A floating address takes a moment to move, and nodes take one to return after an election. */
 static int await_no_need(struct ctl *c, const struct roster_node *n, struct err *e)
 {
-    struct roster_node node = *n;
+    struct need_wait wait = { n, client_now_ms(c->client) };
     struct watch w = { .look = look_at_needs,
-                       .ctx = &node,
+                       .ctx = &wait,
                        .pause_ms = LOOK_MS,
-                       .deadline_ms = client_now_ms(c->client) + NEED_MS };
+                       .deadline_ms = wait.began_ms + NEED_MS };
     int rc = watch_run(ctl_context(c), &w, e);
 
     return rc == WATCH_TIMED_OUT ? err_set(e, ERR_TIMEOUT, "the managers do not answer") : rc;

@@ -63,7 +63,8 @@ static int check_routes(const Skep__Node *node, const char *address, struct err 
     return 0;
 }
 
-static int check_unused(const struct store *s, const char *address, struct err *e)
+/* With a hook, hosts may have the address configured, which their agents judge. */
+static int check_unused(const struct store *s, const char *address, bool by_hook, struct err *e)
 {
     struct ip ip;
     int rc = ip_parse(address, &ip, e);
@@ -72,7 +73,7 @@ static int check_unused(const struct store *s, const char *address, struct err *
         return rc;
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
          o = store_next(s, o)) {
-        if (floating_is_own((const Skep__Node *)o, &ip))
+        if (floating_is_own((const Skep__Node *)o, &ip, !by_hook))
             return err_set(e, ERR_INVALID,
                            "--floating-address: %s is an address of node %.64s; choose one that "
                            "no host has, because Skep adds it by itself",
@@ -103,7 +104,7 @@ int control_floating_check(const struct control_env *env, const Skep__ClusterSpe
 
         if (text_list_has(old->addresses, old->n_addresses, address))
             continue;
-        int rc = check_unused(s, address, e);
+        int rc = check_unused(s, address, next->hook[0] != '\0', e);
 
         for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE);
              rc == 0 && o != NULL; o = store_next(s, o))

@@ -6,6 +6,7 @@
 
 #include "common/backoff.h"
 #include "common/message.h"
+#include "common/model/floating_move.h"
 #include "common/model/node.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/routes.h"
@@ -23,6 +24,9 @@ struct memo {
     char error[ERR_MESSAGE_BYTES_MAX];
     uint32_t failures;
     uint64_t retry_ms;
+    /* A provider may carry a call out after its end, and so undo the next. These say until when
+     * that is expected of the last call, and of the last one for another holder. */
+    uint64_t unsettled_ms, repeat_until_ms;
     struct id former; /* finishes its connections until finish_ms */
     uint64_t finish_ms;
     uint64_t reports_ms; /* a new address waits at most until then for the hosts' reports */
@@ -85,6 +89,12 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
 
         one->address = record->address;
         one->role = role_of(record, node_id);
+        one->by_hook = floating_settings(s)->hook[0] != '\0';
+        one->hook_is_moving = one->by_hook && !record->arrived && record->node_id[0] != '\0';
+        /* A superseded call may still send the visitors to a host that was the holder in between.
+         */
+        if (one->hook_is_moving && one->role == ROLE(STAND_BY))
+            one->role = ROLE(KEEP);
         if (record->arrived)
             one->holder_id = record->node_id;
         if (one->role == ROLE(HOLD))
@@ -92,7 +102,7 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
         /* Without rivals, the agent refuses an address for which anybody answers. A provider may
          * answer for any address, and its hook takes that from another machine. */
         if (one->role == ROLE(KEEP))
-            one->rivals = count_rivals(s, record) + (floating_settings(s)->hook[0] != '\0');
+            one->rivals = count_rivals(s, record) + one->by_hook;
         if (one->role == ROLE(HOLD) && former != NULL && former->held)
             one->former_address = former->link_address;
         LIST_ADD(a, count, *ret, one);
@@ -172,6 +182,7 @@ uint64_t floating_next_call(struct floating *f, const struct core_env *env, stru
         name_call(s, record, next->call);
         next->ended = false;
         next->failures = 0;
+        next->repeat_until_ms = next->unsettled_ms;
     }
     f->calling = next;
     *ret = (struct floating_call){
@@ -192,7 +203,8 @@ void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)
         return;
     m->ended = true;
     (void)snprintf(m->error, sizeof(m->error), "%s", error);
-    m->retry_ms = CORE_NEVER;
+    m->unsettled_ms = now_ms + FLOATING_CALL_MS;
+    m->retry_ms = now_ms < m->repeat_until_ms ? now_ms + FLOATING_RETRY_MS_MAX : CORE_NEVER;
     if (error[0] != '\0')
         m->retry_ms =
             now_ms + backoff_ms(m->failures++, FLOATING_RETRY_MS_FIRST, FLOATING_RETRY_MS_MAX);
@@ -336,8 +348,14 @@ static void core_stop(void *core)
 
 static void core_start(void *core, const struct core_env *env)
 {
-    (void)env; /* every run reads the whole state */
-    core_stop(core);
+    const Skep__Cluster *cluster = store_cluster(env->store);
+    struct floating *f = core;
+
+    core_stop(f);
+    for (size_t i = 0; cluster != NULL && i < MIN(cluster->n_floating, ARRAY_LEN(f->memos)); i++) {
+        if (!cluster->floating[i]->arrived) /* the last leader may have been in a call */
+            f->memos[i].unsettled_ms = env->now_ms + FLOATING_CALL_MS;
+    }
 }
 
 const struct core_ops floating_ops = {

@@ -7,7 +7,9 @@
 #include "managerd/model/visitors.h"
 
 #define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
-#define OWNER_ADVICE "Remove it from that host's configuration, or choose another address"
+#define OWNER_ADVICE                                                                               \
+    "Remove it from that host's configuration, or choose another address. "                        \
+    "Only with --floating-hook may hosts have it beside their own"
 #define SECOND " The second address: "
 
 enum { REASONS_MAX = 3 };
@@ -174,7 +176,7 @@ void find_in_floating(struct scan *s, const void *object)
         Skep__Problem *p =
             scan_report(s, PROBLEM_FLOATING_HOOK_FAILED,
                         arena_printf(s->arena, "cannot send %s to %s", f->address, f->hostname),
-                        "The leader keeps calling " FLOATING_HOOK_DIR "/%s, but %s",
+                        "The leader keeps calling the hook %s, but %s",
                         floating_settings(s->store)->hook, f->hook_error);
 
         if (f->arrived) /* an earlier call has succeeded */

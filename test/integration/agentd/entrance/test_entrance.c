@@ -308,3 +308,44 @@ TEST(the_lease_returns_after_a_firewalls_reload_and_goes_with_the_address)
     entrance_assign(entrance, NULL, 0);
     ck_assert_int_ne(shell("nft list tables | grep -q lease"), 0);
 }
+
+static const Skep__FloatingStatus *tell_by_hook(const char *address,
+                                                Skep__FloatingAssignment__Role role)
+{
+    Skep__FloatingAssignment one = SKEP__FLOATING_ASSIGNMENT__INIT, *all = &one;
+
+    one.address = (char *)address;
+    one.role = role;
+    one.by_hook = true;
+    one.rivals = 1;
+    entrance_assign(entrance, &all, 1);
+    return description_get(description)->floating->statuses[0];
+}
+
+static const char *const configured[][2] = {
+    { FLOATING, "32 dev eth0" },        { FLOATING, "24 dev eth0" },      { FLOATING, "32 dev lo" },
+    { "2001:db8::50", "128 dev eth0" }, { "2001:db8::50", "128 dev lo" },
+};
+
+TEST_LOOP(an_address_that_the_owner_configures_is_held_and_never_removed, 0, ARRAY_LEN(configured))
+{
+    const char *address = configured[_i][0];
+    CLEANUP_FREE char *add = xasprintf("ip addr replace %s/%s", address, configured[_i][1]);
+    CLEANUP_FREE char *once = xasprintf("[ $(ip -o addr | grep -cF ' %s/') = 1 ]", address);
+
+    ck_assert_int_eq(shell("ip addr add 2001:db8::1/64 dev eth0 nodad"), 0);
+    ck_assert(tell_by_hook(address, ROLE(HOLD))->held);
+    ck_assert_int_eq(shell(add), 0);
+    ck_assert(!tell_by_hook(address, ROLE(STAND_BY))->held);
+    ck_assert_int_eq(shell(once), 0);
+    ck_assert(tell_by_hook(address, ROLE(HOLD))->held);
+    ck_assert_uint_eq(description_get(description)->floating->n_own_addresses, 2);
+    ck_assert_int_eq(shell(once), 0);
+    entrance_assign(entrance, NULL, 0);
+    ck_assert_int_eq(shell(once), 0);
+}
+
+TEST(a_hook_does_not_make_the_only_address_of_a_card_float)
+{
+    ck_assert_str_eq(tell_by_hook(OWN, ROLE(KEEP))->error, "it is the host's own address");
+}

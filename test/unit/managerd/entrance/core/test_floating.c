@@ -338,3 +338,45 @@ TEST(the_former_holder_serves_until_the_hook_has_succeeded)
     world_change_leader(&w);
     ck_assert(calls());
 }
+
+/* Run 0 has one leader. In run 1, the first call's leader is lost. */
+TEST_LOOP(a_call_is_repeated_while_a_superseded_one_may_undo_it, 0, 2)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    world_node_availability(&w, "n1", DRAIN);
+    change("n2", STATUS "held=true");
+    ck_assert(calls());
+    world_node_availability(&w, "n2", DRAIN);
+    change("n3", STATUS "held=true");
+    if (_i == 0)
+        end_call("");
+    else
+        world_change_leader(&w);
+    ck_assert(!record()->arrived);
+    ck_assert(told("n1")->hook_is_moving);
+    ck_assert_int_eq(told("n2")->role, ROLE(KEEP));
+    unsigned count = 0;
+
+    for (; count < 20 && calls(); count++) {
+        ck_assert_str_eq(call.node_id, "n3");
+        end_call("");
+        world_run_ms(&w, FLOATING_RETRY_MS_MAX);
+    }
+    ck_assert_uint_eq(count, 7);
+    ck_assert_int_eq(told("n2")->role, ROLE(STAND_BY));
+}
+
+TEST(an_undisturbed_move_has_one_call)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(calls());
+    end_call("");
+    world_run_ms(&w, 2 * (uint64_t)FLOATING_RETRY_MS_MAX);
+    ck_assert(!calls());
+}
+
+TEST(with_a_hook_only_the_address_of_a_node_itself_is_refused)
+{
+    ck_assert_int_lt(set(SET "10.77.0.3 floating.hook=cloud"), 0);
+    ck_assert_int_eq(set(SET "192.0.2.2 floating.hook=cloud"), 0);
+}
