@@ -20,6 +20,7 @@
 #include "ctl/client/client.h"
 #include "ctl/client/credential.h"
 #include "ctl/client/hosts.h"
+#include "ctl/client/probe.h"
 #include "ctl/client/role.h"
 
 enum { PEM_BYTES_MAX = 1 << 20, PROBE_MS = 300 };
@@ -204,25 +205,6 @@ static void transport_free(void *ctx)
 
 /* ---- why nothing answers ---- */
 
-/* Connects with a plain socket; 0 or an errno. */
-static int probe(const struct sockaddr *address, socklen_t size)
-{
-    CLEANUP_CLOSE int fd = fd_socket(address->sa_family, SOCK_STREAM);
-    struct pollfd p = { .fd = fd, .events = POLLOUT };
-    int error = 0;
-    socklen_t error_size = sizeof(error);
-
-    if (fd < 0 || !fd_set_blocking(fd, false))
-        return errno;
-    if (connect(fd, address, size) == 0)
-        return 0;
-    if (errno != EINPROGRESS)
-        return errno;
-    if (poll(&p, 1, PROBE_MS) != 1)
-        return ETIMEDOUT;
-    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &error_size) == 0 ? error : errno;
-}
-
 static int probe_unix(const char *path)
 {
     struct sockaddr_un address = { .sun_family = AF_UNIX };
@@ -230,7 +212,7 @@ static int probe_unix(const char *path)
     if (strlen(path) >= sizeof(address.sun_path))
         return ENAMETOOLONG;
     memcpy(address.sun_path, path, strlen(path) + 1);
-    return probe((const struct sockaddr *)&address, sizeof(address));
+    return client_probe((const struct sockaddr *)&address, sizeof(address), PROBE_MS);
 }
 
 static const char *probe_tcp(struct arena *a, const char *host_port)
@@ -254,7 +236,7 @@ static const char *probe_tcp(struct arena *a, const char *host_port)
     if (rc != 0)
         return arena_strdup(a, gai_strerror(rc));
     for (const struct addrinfo *i = found; i != NULL; i = i->ai_next) {
-        rc = probe(i->ai_addr, i->ai_addrlen);
+        rc = client_probe(i->ai_addr, i->ai_addrlen, PROBE_MS);
         if (rc == 0)
             break;
     }

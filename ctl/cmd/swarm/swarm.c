@@ -575,11 +575,13 @@ static int swarm_update(struct ctl *c)
         if (flags_given(c->flags, "log-limit"))
             (void)fputs("Running containers get this setting when they are next replaced.\n",
                         c->err);
-        if (was_locked || !cluster->spec->autolock)
-            return await_trusted_proxies(c);
-        (void)fprintf(c->out, "\n");
-        int status = swarm_print_unlock_key(c);
+        int status = 0;
 
+        if (!was_locked && cluster->spec->autolock) {
+            (void)fprintf(c->out, "\n");
+            status = swarm_print_unlock_key(c);
+        }
+        swarm_show_floating(c, cluster->spec->floating);
         return status != 0 ? status : await_trusted_proxies(c);
     }
 }
@@ -687,7 +689,7 @@ static const struct flag update_flags[] = {
     FLAG_FAST_FAILOVER,
     FLAG_FEATURE_LEVEL,
     LIST("floating-address", 0, "address", "Address that one healthy host holds for visitors; replaces that of its IP version (\"\" removes both)", NULL),
-    STR("floating-hook", 0, "name", NULL, "Program on the managers that moves the floating address at a cloud provider (\"\" for none)", NULL),
+    STR("floating-hook", 0, "name", NULL, "What moves the floating address at a provider: hetzner, digitalocean, or your program on the managers (\"\" for none)", NULL),
     FLAG_HEAL_HOSTS,
     BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
     LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),

@@ -15,5 +15,7 @@ int swarm_check_external_cas(const Skep__ClusterSpec *sent, const Skep__Cluster 
 int swarm_print_unlock_key(struct ctl *c);
 /* Applies --floating-address and --floating-hook. */
 int swarm_apply_floating(struct ctl *c, Skep__ClusterSpec *s, struct err *e) MUST_CHECK;
+/* At a terminal, waits for the result of those options, and tells it. settings may be NULL. */
+void swarm_show_floating(struct ctl *c, const Skep__FloatingSettings *settings);
 
 #endif
