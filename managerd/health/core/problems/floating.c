@@ -9,7 +9,7 @@
 #define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
 #define OWNER_ADVICE                                                                               \
     "Remove it from that host's configuration, or choose another address. "                        \
-    "Only with --floating-hook may hosts have it beside their own"
+    "Only with --floating-hook and upgraded agents may hosts have it beside their own"
 #define SECOND " The second address: "
 
 enum { REASONS_MAX = 3 };
