@@ -264,7 +264,7 @@ DEB_LAB := docker.io busybox-static iproute2 iptables nftables util-linux procps
 DEB_HTTPS := openssl ca-certificates haproxy uacme pebble
 DEB_VM := qemu-system-x86 qemu-utils openssh-client systemd kmod e2fsprogs dpkg-dev
 DEB_DEMO = $(DEB_LAB) $(DEB_HTTPS) jq rsync $(if $(LAB_VM),$(DEB_VM))
-DEB_INTEGRATION := $(DEB_HTTPS) iputils-ping e2fsprogs nodejs python3 rsync acl attr restic
+DEB_INTEGRATION := $(DEB_HTTPS) iputils-ping dnsmasq-base e2fsprogs nodejs python3 rsync acl attr restic
 DEB_TEST = $(DEB_UNIT) $(DEB_DEMO) $(DEB_INTEGRATION) $(DEB_VM) clang clang-format clang-tidy libclang-rt-dev shellcheck \
            docker-compose docker-registry libfaketime apache2-utils man-db iperf3 systemd-container openssh-server sudo \
            ansible-core python3-apt python3-yaml python3-docker chromium chromium-driver python3-selenium fonts-dejavu-core npm \

@@ -11,7 +11,7 @@ wait_s=${SKEP_VM_WAIT_S:-2700}
 
 modules='ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_mh
     nf_tables nft_chain_nat nft_ct nft_nat nft_masq nft_redir nft_numgen nft_hash nft_fib_inet nft_fib_ipv4
-    nft_fib_ipv6 nft_reject_inet nft_reject_ipv4 nft_objref nft_xfrm nf_conntrack nf_conntrack_netlink
+    nft_fib_ipv6 nft_reject_inet nft_reject_ipv4 nft_reject_ipv6 nft_objref nft_xfrm nf_conntrack nf_conntrack_netlink
     veth bridge br_netfilter vxlan dummy tun wireguard sctp
     esp4 esp6 xfrm_user gcm seqiv echainiv ghash_generic ghash_clmulni_intel aesni_intel ctr cryptd hmac
     sha512_generic sha256_generic drbg authenc crc32c_generic loop ext4 drbd btrfs xfs'

@@ -197,6 +197,12 @@ int netns_scratch(int (*fn)(void *ctx, struct err *e), void *ctx, struct err *e)
 
 /* ---- settings ---- */
 
+/* A device's setting goes with the device, even while its file is open. */
+static int setting_failed(const struct netns_setting *s, const char *path, struct err *e)
+{
+    return s->optional && errno == ENOENT ? 0 : err_errno(e, errno, "%s", path);
+}
+
 /* Compares a setting, and changes it when write_it is set. Returns 1 when it differed. least: a
  * larger number is equal. */
 static int setting_apply(const struct netns_setting *s, bool least, bool write_it, struct err *e)
@@ -206,10 +212,10 @@ static int setting_apply(const struct netns_setting *s, bool least, bool write_i
     (void)snprintf(path, sizeof(path), "/proc/sys/net/%s", s->path);
     CLEANUP_CLOSE int fd = open(path, (write_it ? O_RDWR : O_RDONLY) | O_CLOEXEC);
     if (fd < 0)
-        return s->optional && errno == ENOENT ? 0 : err_errno(e, errno, "%s", path);
+        return setting_failed(s, path, e);
     ssize_t size = read(fd, have, sizeof(have) - 1);
     if (size < 0)
-        return err_errno(e, errno, "%s", path);
+        return setting_failed(s, path, e);
     have[size] = '\0';
     have[strcspn(have, "\n")] = '\0';
     if (strcmp(have, s->value) == 0 ||
@@ -217,7 +223,7 @@ static int setting_apply(const struct netns_setting *s, bool least, bool write_i
         return 0;
     size_t length = strlen(s->value);
     if (write_it && pwrite(fd, s->value, length, 0) != (ssize_t)length)
-        return err_errno(e, errno, "%s", path);
+        return setting_failed(s, path, e);
     return 1;
 }
 

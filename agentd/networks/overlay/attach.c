@@ -31,8 +31,8 @@ struct work {
     size_t count;
     /* The network of a replica's hostname, and that of its published ports; NULL = none. */
     const struct leg *home, *published;
-    bool other_default;     /* the engine made a default route */
-    struct reconcile state; /* addresses, routes, rules */
+    bool other_default, other_default6; /* the engine made a default route */
+    struct reconcile state;             /* addresses, routes, rules */
     bool changed;
 };
 
@@ -74,13 +74,15 @@ static int leg_init(struct leg *leg, const struct attach_network *n, struct err 
 
 /* Finds the network for the default route: the first that leads out of the cluster, ingress only
  * when there is no other. */
-static const struct leg *default_leg(const struct work *w)
+static const struct leg *default_leg(const struct work *w, uint8_t family)
 {
     const struct leg *ingress = NULL;
 
     for (size_t i = 0; i < w->count; i++) {
         const struct net_plan *p = w->legs[i].network->plan;
 
+        if (family == IP_V6 && w->legs[i].subnet6 == NULL)
+            continue;
         if (!p->internal && !p->ingress)
             return &w->legs[i];
         if (p->ingress && ingress == NULL)
@@ -101,9 +103,10 @@ static void want_halves(struct work *w, struct route half)
 static void want_routes(struct work *w, const struct leg *leg, const struct ip_net *own,
                         const struct plan_subnet *subnet, uint32_t table)
 {
-    const struct ip router6 = { .family = IP_V6, .bytes = { 0xfe, 0x80, [15] = 1 } };
     bool v4 = own->address.family == IP_V4;
-    const struct ip *via = v4 ? &subnet->gateway : &router6;
+    const struct ip *via = v4 ? &subnet->gateway : &NAMES_ROUTER6;
+    bool is_default = leg == default_leg(w, own->address.family);
+    bool other_default = v4 ? w->other_default : w->other_default6;
     struct route gateway = { .destination = { *via, (uint8_t)ip_bits(via) },
                              .device = leg->device,
                              .source = own->address };
@@ -120,11 +123,12 @@ static void want_routes(struct work *w, const struct leg *leg, const struct ip_n
     if (v4)
         objects_add_route(&w->state.want, &gateway);
     objects_add_route(&w->state.want, &rest);
-    if (leg == default_leg(w) && !w->other_default)
+    if (is_default && !other_default)
         objects_add_route(&w->state.want, &all);
-    else if (leg == default_leg(w) && w->a->overrides_default)
+    else if (is_default && w->a->overrides_default)
         want_halves(w, all);
-    if (w->count == 1 && !w->other_default)
+    /* IPv6 would note a path's MTU in the address's table, which unbound sockets do not read. */
+    if (!other_default && (w->count == 1 || (!v4 && is_default)))
         return;
     all.table = table;
     objects_add_route(&w->state.want, &all);
@@ -335,7 +339,7 @@ static void find_home(struct work *w)
     w->home = first;
     /* A task whose only way out is the ingress network needs its own address there. */
     for (const struct leg *leg = first + 1; leg < w->legs + w->count; leg++)
-        if (leg->network->plan->ingress && leg->subnet4 != NULL && leg != default_leg(w))
+        if (leg->network->plan->ingress && leg->subnet4 != NULL && leg != default_leg(w, IP_V4))
             w->published = leg;
 }
 
@@ -414,7 +418,7 @@ static int translate(struct work *w, struct err *e)
 
 static bool has_default_route(const struct work *w, const struct leg *leg)
 {
-    return leg == default_leg(w) && (!w->other_default || w->a->overrides_default);
+    return leg == default_leg(w, IP_V4) && (!w->other_default || w->a->overrides_default);
 }
 
 /* A new table does not count as a repair, because a port may be published after the task's start.
@@ -461,33 +465,35 @@ static bool is_ours(void *ctx, const struct object *x)
 
 static void on_default(void *ctx, const struct nlmsghdr *nlh)
 {
-    struct work *w = ctx;
+    bool *found = ctx;
 
     if (nlh == NULL) {
-        w->other_default = false;
+        *found = false;
         return;
     }
     const struct rtmsg *m = mnl_nlmsg_get_payload(nlh);
     if (nlh->nlmsg_type == RTM_NEWROUTE && mnl_nlmsg_get_payload_len(nlh) >= sizeof(*m) &&
         m->rtm_dst_len == 0 && m->rtm_type == RTN_UNICAST && m->rtm_table == RT_TABLE_MAIN &&
         m->rtm_protocol != NAMES_PROTOCOL)
-        w->other_default = true;
+        *found = true;
 }
 
-static int find_default(struct work *w, struct err *e)
+static int find_default(struct work *w, uint8_t af, bool *found, struct err *e)
 {
     struct nl_request r;
-    struct rtmsg m = { .rtm_family = AF_INET };
+    struct rtmsg m = { .rtm_family = af };
 
     (void)nl_request(&r, RTM_GETROUTE, NLM_F_DUMP, &m, sizeof(m));
-    return nl_ask(&w->nl, &r, on_default, w, e);
+    return nl_ask(&w->nl, &r, on_default, found, e);
 }
 
 static int program(struct work *w, struct err *e)
 {
     struct differences d = { .repair = true };
-    int rc = find_default(w, e);
+    int rc = find_default(w, AF_INET, &w->other_default, e);
 
+    if (rc == 0 && default_leg(w, IP_V6) != NULL)
+        rc = find_default(w, AF_INET6, &w->other_default6, e);
     if (rc < 0)
         return rc;
     want(w);

@@ -32,12 +32,18 @@ uint64_t bridges_unclear(const struct links *devices)
     return digest;
 }
 
-/* Names a device by its index when its name has a meaning in nftables' syntax. */
-static int write_rule(struct buf *text, const struct link *l, const char *verdict)
+char *bridges_match(const char *side, const struct link *l)
 {
     if (strpbrk(l->name, "\"*\\$") != NULL)
-        return buf_printf(text, "oif %d %s\n", l->index, verdict);
-    return buf_printf(text, "oifname \"%s\" %s\n", l->name, verdict);
+        return xasprintf("%s %d", side, l->index);
+    return xasprintf("%sname \"%s\"", side, l->name);
+}
+
+static int write_rule(struct buf *text, const struct link *l, const char *verdict)
+{
+    CLEANUP_FREE char *match = bridges_match("oif", l);
+
+    return buf_printf(text, "%s %s\n", match, verdict);
 }
 
 int bridges_rules(const struct links *devices, char *const *named, size_t named_count,

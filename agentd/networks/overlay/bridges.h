@@ -18,5 +18,8 @@ uint64_t bridges_unclear(const struct links *devices);
  * bridges. */
 int bridges_rules(const struct links *devices, char *const *named, size_t named_count,
                   struct buf *text) MUST_CHECK;
+/* Returns a new text that matches a device as "iif" or "oif". It has the device's index if the name
+ * has a meaning in nftables' syntax. */
+char *bridges_match(const char *side, const struct link *l);
 
 #endif

@@ -5,6 +5,7 @@
 #include "agentd/networks/core/plan.h"
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/bridges.h"
+#include "agentd/networks/overlay/ipv6.h"
 #include "agentd/networks/overlay/names.h"
 #include "common/log.h"
 
@@ -19,7 +20,7 @@ static const char table_start[] =
     "oifname \"" NAMES_HOST_LINK "*\" drop\n"
     "iifname \"" NAMES_HOST_LINK "*\" jump bridges\n}\n"
     "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
-    "ip saddr 169.254.64.0/18 oifname != \"" NAMES_HOST_LINK "*\" masquerade\n}\n"
+    "%s oifname != \"" NAMES_HOST_LINK "*\" masquerade\n}\n"
     "chain bridges {\n";
 
 static const struct netns_setting settings[] = {
@@ -28,46 +29,67 @@ static const struct netns_setting settings[] = {
 
 static bool is_ours(void *ctx, const struct object *x)
 {
-    const struct egress *g = ctx;
+    const struct egress_family *f = ctx;
+    bool ours = x->device == 0; /* a route or rule */
 
-    for (size_t i = 0; i < g->link_count; i++)
-        if (g->links[i].device == (int)x->device)
-            return true;
-    return x->device == 0; /* a route or rule */
+    for (size_t i = 0; !ours && i < f->egress->link_count; i++)
+        ours = f->egress->links[i].device == (int)x->device;
+    return ours && x->family == f->family;
 }
 
-int egress_open(struct egress *x, int ns, struct nl *nl, struct err *e)
+static void family_init(struct egress_family *f, struct egress *x, uint8_t family, struct nl *nl)
 {
-    *x = (struct egress){ .ns = ns };
-    x->state =
+    *f = (struct egress_family){ .egress = x, .family = family };
+    f->state =
         (struct reconcile){ .nl = nl,
                             .protocol = NAMES_PROTOCOL,
                             .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_ROUTE | 1 << OBJECT_RULE,
                             .owns = is_ours,
-                            .ctx = x };
-    x->nft = nft_open(ns, e);
-    if (x->nft == NULL)
+                            .ctx = f };
+    static_table_init(&f->table, x->nft, NAMES_EGRESS_TABLE);
+    f->table.family = family == IP_V4 ? "ip" : "ip6";
+    f->table.keeps_chains = family == IP_V6; /* its guard changes with every bridge */
+}
+
+int egress_open(struct egress *x, int ns, struct nl *nl, struct err *e)
+{
+    *x = (struct egress){ .ns = ns, .nft = nft_open(ns, e) };
+    family_init(&x->v4, x, IP_V4, nl);
+    family_init(&x->v6, x, IP_V6, nl);
+    return x->nft != NULL ? 0 : -ERR_IO;
+}
+
+static int family_remove(struct egress_family *f, struct err *e)
+{
+    struct differences d = { .repair = true };
+    int ns = f->egress->ns;
+
+    /* The table guards the host for as long as it forwards. */
+    if (f->family == IP_V6 && ipv6_forwarding(ns) == IPV6_FORWARDS_FOR_TASKS &&
+        ipv6_switch_forwarding(ns, f->state.nl, false, e) < 0)
         return -ERR_IO;
-    static_table_init(&x->table, x->nft, NAMES_EGRESS_TABLE);
-    return 0;
+    static_table_remove(&f->table);
+    static_table_deinit(&f->table);
+    forward_remove(f->table.nft, f->table.family);
+    /* Nothing is wanted any more. A rule would outlive its link. */
+    return reconcile_check(&f->state, &d, e);
+}
+
+static void family_deinit(struct egress_family *f, bool keep)
+{
+    struct err e = { 0 };
+
+    if (f->table.nft != NULL && !keep && family_remove(f, &e) < 0)
+        log_warn("net.failed", "error=\"%s\" retry=no", e.message);
+    static_table_deinit(&f->table);
+    reconcile_deinit(&f->state);
 }
 
 void egress_close(struct egress *x, bool keep)
 {
-    if (x->nft != NULL && !keep) {
-        struct differences d = { .repair = true };
-        struct err e = { 0 };
-
-        /* Nothing is wanted any more. A rule would outlive its link. */
-        if (reconcile_check(&x->state, &d, &e) < 0)
-            log_warn("net.failed", "error=\"%s\" retry=no", e.message);
-        static_table_remove(&x->table);
-        forward_remove(x->nft);
-    }
-    static_table_deinit(&x->table);
-    if (x->nft != NULL)
-        nft_close(x->nft);
-    reconcile_deinit(&x->state);
+    family_deinit(&x->v4, keep);
+    family_deinit(&x->v6, keep);
+    nft_close(x->nft);
     free(x->links);
     (void)egress_set_engine_bridges(x, NULL, 0);
     *x = (struct egress){ .ns = -1 };
@@ -93,21 +115,26 @@ bool egress_set_engine_bridges(struct egress *x, const char *const *names, size_
 }
 
 /* Programs the table for the devices that the host has now. Changes nothing when the text stays. */
-static int program_table(struct egress *x, struct err *e)
+static int program_table(struct egress_family *f, struct err *e)
 {
+    struct egress *x = f->egress;
+    bool v6 = f->family == IP_V6, guards = v6 && ipv6_forwarding(x->ns) != IPV6_FORWARDS_FOR_OTHERS;
+    const char *from_links = v6 ? "ip6 saddr " NAMES_LINKS6 : "ip saddr 169.254.64.0/18";
     CLEANUP_BUF struct buf text = BUF_INIT(TABLE_TEXT_BYTES_MAX);
     struct links devices = { 0 };
-    int rc = links_load(&devices, x->state.nl, e);
+    int rc = links_load(&devices, f->state.nl, e);
 
     if (rc == 0) {
         x->unclear_bridges = bridges_unclear(&devices);
-        if (buf_append_str(&text, table_start) < 0 ||
+        if (buf_printf(&text, table_start, from_links) < 0 ||
             bridges_rules(&devices, x->engine_bridges, x->engine_bridge_count, &text) < 0 ||
-            buf_append_str(&text, "}\n") < 0)
+            buf_append_str(&text, "}\n") < 0 ||
+            (v6 && buf_append_str(&text, EGRESS_REFUSAL(NAMES_HOST_LINK "*")) < 0) ||
+            (guards && ipv6_write_guard(x->ns, &devices, &text) < 0))
             rc = err_set(e, ERR_TOO_BIG, "the host has too many bridges");
     }
     links_deinit(&devices);
-    return rc < 0 ? rc : static_table_apply(&x->table, buf_str(&text), e);
+    return rc < 0 ? rc : static_table_apply(&f->table, buf_str(&text), e);
 }
 
 /* Routes by the source address, because the host may use the ingress network's subnet too. The
@@ -131,21 +158,98 @@ static void want_proxy_path(struct objects *want, int device, const struct ip *r
     }
 }
 
-static int compare_links(struct egress *x, struct differences *d, struct err *e)
+static bool carries(const struct egress_family *f, const struct egress_link *link)
 {
-    for (size_t i = 0; i < x->link_count; i++) {
-        struct names_link l = names_link(x->links[i].index);
-        struct route r = { .destination = { l.host, 30 },
-                           .device = x->links[i].device,
+    return f->family == IP_V4 || (link->v6 && ipv6_is_on_link(f->egress->ns, link->index));
+}
+
+static int compare_links(struct egress_family *f, struct differences *d, struct err *e)
+{
+    for (size_t i = 0; i < f->egress->link_count; i++) {
+        const struct egress_link *link = &f->egress->links[i];
+        struct names_link l = names_link_of(link->index, f->family);
+        struct route r = { .destination = { l.host, l.prefix },
+                           .device = link->device,
                            .source = l.host };
 
-        objects_add_address(&x->state.want, x->links[i].device, &l.host, 30);
-        objects_add_route(&x->state.want, &r);
-        if (x->links[i].proxied)
-            want_proxy_path(&x->state.want, x->links[i].device, &l.router);
+        if (!carries(f, link))
+            continue;
+        /* The host learns this neighbour from R. It cannot ask for one in a link's first seconds.
+         */
+        if (f->family == IP_V6)
+            r.via = NAMES_ROUTER6;
+        objects_add_address(&f->state.want, link->device, &l.host, l.prefix);
+        objects_add_route(&f->state.want, &r);
+        if (link->proxied && f->family == IP_V4)
+            want_proxy_path(&f->state.want, link->device, &l.router);
     }
-    int rc = reconcile_check(&x->state, d, e);
+    int rc = reconcile_check(&f->state, d, e);
     return rc < 0 ? err_wrap(e, rc, "host") : 0;
+}
+
+/* Checks iptables' chains when anything in nftables has changed since the last check. */
+static int check_iptables(struct egress_family *f, struct differences *d, struct err *e)
+{
+    uint32_t generation = 0;
+    size_t before = d->count;
+    int rc = nft_generation(f->table.nft, &generation, e);
+
+    if (rc < 0 || generation == f->filter_generation)
+        return rc;
+    rc = forward_check(f->table.nft, f->table.family, d, e);
+    if (rc == 0 && d->count == before)
+        f->filter_generation = generation;
+    return rc;
+}
+
+static int compare_rules(struct egress_family *f, struct differences *d, struct err *e)
+{
+    /* A text that the kernel has refused may name a device that is gone, so it is written anew. */
+    int rc = f->table.dump != NULL || !d->repair ? static_table_check(&f->table, d, e) : 0;
+
+    if (rc == 0 && d->repair && f->egress->known)
+        rc = program_table(f, e);
+    return rc == 0 ? check_iptables(f, d, e) : rc;
+}
+
+/* The rules come before forwarding, which they guard. The addresses come last: without them, R
+ * tells a task that the host is unreachable. */
+static int compare_v6(struct egress *x, struct differences *d, struct err *e)
+{
+    int rc = compare_rules(&x->v6, d, e);
+
+    if (rc == 0 && ipv6_forwarding(x->ns) == IPV6_FORWARDS_NOT) {
+        differences_add(d, "setting", "differs", "net.ipv6.conf.all.forwarding of the host");
+        if (d->repair && (rc = ipv6_switch_forwarding(x->ns, x->v6.state.nl, true, e)) == 0)
+            log_warn("net.forwarding", "setting=net.ipv6.conf.all.forwarding value=2 was=0");
+    }
+    return rc == 0 ? compare_links(&x->v6, d, e) : rc;
+}
+
+void egress_note_error(struct err *kept, int rc, const struct err *e)
+{
+    if (rc < 0 && strcmp(kept->message, e->message) != 0)
+        log_warn("net.failed", "family=ipv6 error=\"%s\" retry=yes", e->message);
+    *kept = rc < 0 ? *e : (struct err){ 0 };
+}
+
+static void keep_v6(struct egress *x, struct differences *d)
+{
+    struct err e = { 0 };
+    bool needed = false;
+    int rc = 0;
+
+    if (!x->known || (!d->repair && x->error6.code != 0))
+        return;
+    for (size_t i = 0; !needed && i < x->link_count; i++)
+        needed = carries(&x->v6, &x->links[i]);
+    if (needed)
+        rc = compare_v6(x, d, &e);
+    else if (d->repair && !x->clean6)
+        rc = family_remove(&x->v6, &e);
+    if (d->repair)
+        x->clean6 = !needed && rc == 0;
+    egress_note_error(&x->error6, rc, &e);
 }
 
 int egress_apply(struct egress *x, const struct egress_link *links, size_t count, struct err *e)
@@ -156,7 +260,7 @@ int egress_apply(struct egress *x, const struct egress_link *links, size_t count
 
     for (size_t i = 0; same && i < count; i++)
         same = links[i].index == x->links[i].index && links[i].device == x->links[i].device &&
-               links[i].proxied == x->links[i].proxied;
+               links[i].proxied == x->links[i].proxied && links[i].v6 == x->links[i].v6;
     if (same && x->known)
         return 0;
     x->known = false;
@@ -165,49 +269,32 @@ int egress_apply(struct egress *x, const struct egress_link *links, size_t count
         x->links = count > 0 ? xmemdup(links, count * sizeof(*links)) : NULL;
         x->link_count = count;
     }
-    int rc = compare_links(x, &d, e);
+    int rc = compare_links(&x->v4, &d, e);
     if (rc == 0)
         rc = netns_settings(x->ns, settings, ARRAY_LEN(settings), true, &settings_changed, e);
     /* Docker enables forwarding too, and drops in FORWARD by default. */
     if (rc == 0 && settings_changed > 0)
         log_warn("net.forwarding", "setting=net.ipv4.ip_forward value=1 was=0");
     if (rc == 0)
-        rc = program_table(x, e);
+        rc = program_table(&x->v4, e);
     if (rc == 0)
-        rc = forward_check(x->nft, &d, e);
+        rc = forward_check(x->nft, "ip", &d, e);
     x->known = rc == 0;
-    return rc;
-}
-
-/* Checks iptables' chains when anything in nftables has changed since the last check. */
-static int check_iptables(struct egress *x, struct differences *d, struct err *e)
-{
-    uint32_t generation = 0;
-    size_t before = d->count;
-    int rc = nft_generation(x->nft, &generation, e);
-
-    if (rc < 0 || generation == x->filter_generation)
-        return rc;
-    rc = forward_check(x->nft, d, e);
-    if (rc == 0 && d->count == before)
-        x->filter_generation = generation;
+    keep_v6(x, &d);
     return rc;
 }
 
 int egress_check(struct egress *x, struct differences *d, struct err *e)
 {
     size_t changed = 0;
-    int rc = compare_links(x, d, e);
+    int rc = compare_links(&x->v4, d, e);
 
     if (rc == 0)
         rc = netns_settings(x->ns, settings, ARRAY_LEN(settings), d->repair, &changed, e);
     if (rc == 0 && changed > 0)
         differences_add(d, "setting", "differs", "net.ipv4.ip_forward of the host");
     if (rc == 0)
-        rc = static_table_check(&x->table, d, e);
-    if (rc == 0 && d->repair && x->known)
-        rc = program_table(x, e);
-    if (rc == 0)
-        rc = check_iptables(x, d, e);
+        rc = compare_rules(&x->v4, d, e);
+    keep_v6(x, d);
     return rc;
 }

@@ -30,7 +30,7 @@ static const char *value_of(const json_t *left, const struct firewall_packet *p)
     if (strcmp(meta, "oifname") == 0 || strcmp(meta, "oif") == 0)
         return p->out;
     if (strcmp(meta, "nfproto") == 0)
-        return "ipv4";
+        return p->v6 ? "ipv6" : "ipv4";
     if (strcmp(ct, "state") == 0)
         return "new";
     return strcmp(ct, "status") == 0 ? (p->dnat ? "dnat" : "") : NULL;
@@ -231,15 +231,15 @@ static void say(struct looking *l, const json_t *chain, const char *verb)
 
 /* Selects the chains at the forward hook, except Skep's own and iptables' FORWARD, which forward.c
  * looks after. */
-static bool concerns(const json_t *chain)
+static bool concerns(const json_t *chain, const char *ip)
 {
     const char *family = json_member_text(chain, "family"),
                *table = json_member_text(chain, "table");
 
     return strcmp(json_member_text(chain, "hook"), "forward") == 0 &&
-           (strcmp(family, "ip") == 0 || strcmp(family, "inet") == 0) &&
+           (strcmp(family, ip) == 0 || strcmp(family, "inet") == 0) &&
            strncmp(table, OUR_TABLES, strlen(OUR_TABLES)) != 0 &&
-           !(strcmp(family, "ip") == 0 && strcmp(table, "filter") == 0 &&
+           !(strcmp(family, ip) == 0 && strcmp(table, "filter") == 0 &&
              strcmp(json_member_text(chain, "name"), "FORWARD") == 0);
 }
 
@@ -263,8 +263,8 @@ static int look_at_chain(struct looking *l, const json_t *chain, struct err *e)
 int firewall_look_legacy(int host_ns, const char *outside, char ret[FIREWALL_TEXT_BYTES],
                          struct err *e)
 {
-    struct firewall_packet out = { NAMES_HOST_LINK "0", outside, false };
-    struct firewall_packet in = { outside, NAMES_HOST_LINK "0", true };
+    struct firewall_packet out = { NAMES_HOST_LINK "0", outside, .dnat = false };
+    struct firewall_packet in = { outside, NAMES_HOST_LINK "0", .dnat = true };
     struct firewall_legacy legacy = { &out, &in, false };
     int rc = netns_inside(host_ns, firewall_legacy_look, &legacy, e);
 
@@ -291,7 +291,8 @@ static int look_at_chains(struct looking *l, struct err *e)
     {
         const json_t *chain = json_object_get(item, "chain");
 
-        if (rc == 0 && l->ret[0] == '\0' && chain != NULL && concerns(chain))
+        if (rc == 0 && l->ret[0] == '\0' && chain != NULL &&
+            concerns(chain, l->packets[0].v6 ? "ip6" : "ip"))
             rc = look_at_chain(l, chain, e);
     }
     json_decref(chains);
@@ -301,10 +302,18 @@ static int look_at_chains(struct looking *l, struct err *e)
 int firewall_look_nft(struct nft *nft, const char *outside, char ret[FIREWALL_TEXT_BYTES],
                       struct err *e)
 {
-    const struct firewall_packet packets[] = { { NAMES_HOST_LINK "0", outside, false },
-                                               { outside, NAMES_HOST_LINK "0", true } };
+    const struct firewall_packet packets[] = { { NAMES_HOST_LINK "0", outside, .dnat = false },
+                                               { outside, NAMES_HOST_LINK "0", .dnat = true } };
 
     return look_at_chains(&(struct looking){ nft, packets, ARRAY_LEN(packets), ret }, e);
+}
+
+int firewall_look_nft6(struct nft *nft, const char *outside, char ret[FIREWALL_TEXT_BYTES],
+                       struct err *e)
+{
+    const struct firewall_packet out = { NAMES_HOST_LINK "0", outside, .v6 = true };
+
+    return look_at_chains(&(struct looking){ nft, &out, 1, ret }, e);
 }
 
 /* ---- the engine's bridges ---- */
@@ -346,7 +355,7 @@ static bool engine_makes_rules(const char *engine_conf)
 void firewall_warn(int host_ns, struct nft *nft, const char *outside, const char *engine_conf,
                    struct differences *d)
 {
-    const struct firewall_packet in = { outside, ENGINE_BRIDGE, true };
+    const struct firewall_packet in = { outside, ENGINE_BRIDGE, .dnat = true };
     struct engine_signs signs = { 0 };
     char text[FIREWALL_TEXT_BYTES];
 

@@ -23,6 +23,7 @@ enum { FIREWALL_TEXT_BYTES = 256 };
 struct firewall_packet {
     const char *in, *out; /* names of devices */
     bool dnat;            /* its destination was translated: a published port */
+    bool v6;
 };
 
 /* Checks iptables-legacy. outside is the device that leads out of this host. Writes "" to ret, or
@@ -33,6 +34,9 @@ int firewall_look_legacy(int host_ns, const char *outside, char ret[FIREWALL_TEX
  * after a change. */
 int firewall_look_nft(struct nft *nft, const char *outside, char ret[FIREWALL_TEXT_BYTES],
                       struct err *e) MUST_CHECK;
+/* Does the same for the tasks' own connections by IPv6. */
+int firewall_look_nft6(struct nft *nft, const char *outside, char ret[FIREWALL_TEXT_BYTES],
+                       struct err *e) MUST_CHECK;
 /* Warns of what harms only tasks on the engine's bridges: the engine has lost its own rules, or a
  * chain drops packets to their ports. engine_conf is the path of its daemon.json. */
 void firewall_warn(int host_ns, struct nft *nft, const char *outside, const char *engine_conf,

@@ -26,6 +26,7 @@ static const char *const keys[] = { "iifname", "oifname" };
 struct rules { /* the rules of one chain, in order; borrowed */
     const json_t **items;
     size_t count;
+    const char *family;
 };
 
 /* ---- reading ---- */
@@ -43,9 +44,9 @@ static bool has_chain(const json_t *all, const char *name)
     return false;
 }
 
-static struct rules rules_of(const json_t *all, const char *chain)
+static struct rules rules_of(const json_t *all, const char *family, const char *chain)
 {
-    struct rules r = { xcalloc(json_array_size(all) + 1, sizeof(*r.items)), 0 };
+    struct rules r = { xcalloc(json_array_size(all) + 1, sizeof(*r.items)), 0, family };
     const json_t *item;
     size_t i;
 
@@ -126,9 +127,9 @@ static bool is_old(const struct rules *r, size_t i)
 {
     size_t first = i > 0 && accepts(r->items[i], keys[0], 0) ? i - 1 : i;
 
-    return first + 1 < r->count && accepts(r->items[first], keys[1], 0) &&
-           accepts(r->items[first + 1], keys[0], 0) && !is_ours(r->items[first]) &&
-           !is_ours(r->items[first + 1]);
+    return strcmp(r->family, "ip") == 0 && first + 1 < r->count &&
+           accepts(r->items[first], keys[1], 0) && accepts(r->items[first + 1], keys[0], 0) &&
+           !is_ours(r->items[first]) && !is_ours(r->items[first + 1]);
 }
 
 /* ---- the right place ---- */
@@ -212,12 +213,12 @@ static int write_removal(struct buf *text, const struct rules *forward,
 
     for (size_t i = 0; i < forward->count && rc == 0; i++)
         if (is_ours(forward->items[i]) || is_old(forward, i))
-            rc = buf_printf(text, "delete rule ip filter " CHAIN " handle %lld\n",
+            rc = buf_printf(text, "delete rule %s filter " CHAIN " handle %lld\n", forward->family,
                             (long long)handle_of(forward->items[i]));
     for (size_t i = 0; i < operators->count && rc == 0; i++)
         if (is_old(operators, i))
-            rc = buf_printf(text, "delete rule ip filter " OPERATORS " handle %lld\n",
-                            (long long)handle_of(operators->items[i]));
+            rc = buf_printf(text, "delete rule %s filter " OPERATORS " handle %lld\n",
+                            operators->family, (long long)handle_of(operators->items[i]));
     return rc;
 }
 
@@ -235,30 +236,33 @@ static int write_rules(struct buf *text, const struct rules *r, bool docker)
                        (long long)handle_of(jump != NULL ? jump : closing));
     for (size_t k = 0; k < ARRAY_LEN(keys) && rc == 0; k++)
         rc = buf_printf(text,
-                        "%s rule ip filter " CHAIN " %s %s \"" PATTERN
+                        "%s rule %s filter " CHAIN " %s %s \"" PATTERN
                         "\" counter accept comment \"" COMMENT "\"\n",
-                        jump != NULL || (!docker && closing == NULL) ? "add" : "insert", place,
-                        keys[k]);
+                        jump != NULL || (!docker && closing == NULL) ? "add" : "insert", r->family,
+                        place, keys[k]);
     if (docker && jump == NULL && rc == 0) /* somebody flushed FORWARD: restore Docker's jump */
-        rc = buf_printf(text, "insert rule ip filter " CHAIN " counter jump " OPERATORS "\n");
+        rc = buf_printf(text, "insert rule %s filter " CHAIN " counter jump " OPERATORS "\n",
+                        r->family);
     return rc;
 }
 
-int forward_check(struct nft *nft, struct differences *d, struct err *e)
+int forward_check(struct nft *nft, const char *family, struct differences *d, struct err *e)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(TEXT_BYTES_MAX);
     json_t *all = NULL;
-    int rc = nft_dump(nft, "filter", &all, e);
+    int rc = nft_dump_family(nft, family, "filter", &all, e);
 
     if (rc == -ERR_NOT_FOUND)
         return 0;
     if (rc < 0)
-        return err_wrap(e, rc, "iptables' table filter");
-    struct rules forward = rules_of(all, CHAIN), operators = rules_of(all, OPERATORS);
+        return err_wrap(e, rc, "%stables' table filter", family);
+    struct rules forward = rules_of(all, family, CHAIN),
+                 operators = rules_of(all, family, OPERATORS);
     bool docker = has_chain(all, OPERATORS);
     const char *problem = has_chain(all, CHAIN) ? problem_of(&forward, &operators, docker) : NULL;
     if (problem != NULL) {
-        differences_add(d, "iptables", problem, "rules for " NAMES_HOST_LINK "+ in " CHAIN);
+        differences_add(d, strcmp(family, "ip") == 0 ? "iptables" : "ip6tables", problem,
+                        "rules for " NAMES_HOST_LINK "+ in " CHAIN);
         rc = write_removal(&text, &forward, &operators);
         if (rc == 0)
             rc = write_rules(&text, &forward, docker);
@@ -268,17 +272,18 @@ int forward_check(struct nft *nft, struct differences *d, struct err *e)
     free(forward.items);
     free(operators.items);
     json_decref(all);
-    return rc < 0 ? err_wrap(e, rc, "iptables' chain " CHAIN) : 0;
+    return rc < 0 ? err_wrap(e, rc, "%stables' chain " CHAIN, family) : 0;
 }
 
-void forward_remove(struct nft *nft)
+void forward_remove(struct nft *nft, const char *family)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(TEXT_BYTES_MAX);
     json_t *all = NULL;
 
-    if (nft_dump(nft, "filter", &all, NULL) < 0)
+    if (nft_dump_family(nft, family, "filter", &all, NULL) < 0)
         return;
-    struct rules forward = rules_of(all, CHAIN), operators = rules_of(all, OPERATORS);
+    struct rules forward = rules_of(all, family, CHAIN),
+                 operators = rules_of(all, family, OPERATORS);
     int rc = write_removal(&text, &forward, &operators);
     free(forward.items);
     free(operators.items);

@@ -8,12 +8,17 @@
 
 struct names_link names_link(uint32_t index)
 {
-    struct names_link l = { { 0 }, { 0 }, { 0 } };
-    const uint8_t first[4] = { 169, 254, 64, 0 };
+    return names_link_of(index, IP_V4);
+}
+
+struct names_link names_link_of(uint32_t index, uint8_t family)
+{
+    const uint8_t first[4] = { 169, 254, 64, 0 }, first6[16] = { 0xfd, 0x73, 0x6b, 0x65, 0x70 };
+    const struct ip base = family == IP_V4 ? ip_from_v4(first) : ip_from_v6(first6);
+    struct names_link l = { .prefix = (uint8_t)(ip_bits(&base) - 2) };
 
     ASSERT(index <= NAMES_INDEX_MAX);
     (void)snprintf(l.host_device, sizeof(l.host_device), NAMES_HOST_LINK "%u", index);
-    struct ip base = ip_from_v4(first);
     l.host = ip_add(&base, (uint64_t)index * 4 + 1);
     l.router = ip_add(&base, (uint64_t)index * 4 + 2);
     return l;

@@ -8,9 +8,9 @@
  *   lb0              to the balancer's namespace L, when it uses IPVS; L's end is o0, and L's lo
  *                    has the virtual addresses and the mesh address
  *
- * Links between R and the host have /30s out of 169.254.64.0/18, one per index. Routes carry a
- * protocol number, links an alias, nftables tables a name: objects without Skep's tags are never
- * changed. */
+ * Links between R and the host have /30s out of 169.254.64.0/18, one per index, and for IPv6 /126s
+ * out of NAMES_LINKS6. Routes carry a protocol number, links an alias, nftables tables a name:
+ * objects without Skep's tags are never changed. */
 #ifndef SKEP_AGENTD_NETWORKS_OVERLAY_NAMES_H
 #define SKEP_AGENTD_NETWORKS_OVERLAY_NAMES_H
 
@@ -33,6 +33,10 @@
 #define NAMES_MESH_ADDRESS "169.254.7.9"     /* in L: destination of published ports */
 #define NAMES_MESH 0xa9fe0709u               /* NAMES_MESH_ADDRESS in host byte order */
 
+#define NAMES_LINKS6 "fd73:6b65:7000::/64"
+/* R has this address on its links to the tasks and to the host. */
+#define NAMES_ROUTER6 ((struct ip){ .family = IP_V6, .bytes = { 0xfe, 0x80, [15] = 1 } })
+
 /* Docker's name server in containers. Tasks route it to R, which hands it to agentd/networks/dns.
  */
 #define NAMES_RESOLVER_ADDRESS "127.0.0.11"
@@ -49,7 +53,7 @@
 #define NAMES_REPLICA_TABLE "skep-replica" /* in a task: its replica's address */
 #define NAMES_ANSWERS_TABLE "skep-answers" /* in a task: the way back of UDP answers */
 #define NAMES_INGRESS_TABLE "skep-ingress" /* on the host: published ports */
-#define NAMES_EGRESS_TABLE "skep-egress"   /* on the host: egress */
+#define NAMES_EGRESS_TABLE "skep-egress"   /* on the host, and for IPv6 in R: egress */
 #define NAMES_PEERS_TABLE "skep-peers"     /* on the host: addresses that may send VXLAN */
 
 enum {
@@ -85,9 +89,11 @@ enum {
 /* The two ends of a link between the host and R. */
 struct names_link {
     char host_device[NAMES_BYTES];
-    struct ip host, router; /* /30 */
+    struct ip host, router;
+    uint8_t prefix;
 };
 struct names_link names_link(uint32_t index);
+struct names_link names_link_of(uint32_t index, uint8_t family);
 /* Tells whether an address (in host byte order) belongs to a link between the host and R. */
 static inline bool names_is_link(uint32_t address)
 {

@@ -52,15 +52,16 @@ static uint32_t mtu_to(struct net *n, const struct links *devices, const struct 
     return hop.mtu != 0 && hop.mtu < l->mtu ? hop.mtu : l->mtu;
 }
 
-void describe_outside(struct net *n, char ret[NAMES_BYTES])
+void describe_outside(struct net *n, uint8_t family, char ret[NAMES_BYTES])
 {
     const struct ip anywhere = { .family = IP_V4, .bytes = { 192, 0, 2, 1 } }; /* RFC 5737 */
+    const struct ip anywhere6 = { .family = IP_V6, .bytes = { 0x20, 1, 0xd, 0xb8, [15] = 1 } };
     struct links devices = { 0 };
     const struct link *l = NULL;
     struct hop hop;
 
     if (links_load(&devices, &n->host_nl, NULL) == 0)
-        l = first_hop(n, &devices, &anywhere, &hop);
+        l = first_hop(n, &devices, family == IP_V4 ? &anywhere : &anywhere6, &hop);
     (void)snprintf(ret, NAMES_BYTES, "%s", l != NULL ? l->name : "");
     links_deinit(&devices);
 }

@@ -208,7 +208,7 @@ bool describe_busy_port(const struct network *w, struct err *e);
 void describe_update(struct net *n, bool look);
 
 /* Finds the device by which this host reaches the world outside; "" = none. */
-void describe_outside(struct net *n, char ret[NAMES_BYTES]);
+void describe_outside(struct net *n, uint8_t family, char ret[NAMES_BYTES]);
 
 /* ---- net_routes.c ---- */
 

@@ -289,7 +289,8 @@ static int program_links(struct net *n, struct err *e)
         if (w->overlay != NULL && w->overlay->host_link != 0)
             links[count++] = (struct egress_link){ .index = w->index,
                                                    .device = w->overlay->host_link,
-                                                   .proxied = w->proxied };
+                                                   .proxied = w->proxied,
+                                                   .v6 = w->overlay->egress6 };
     }
     return egress_apply(&n->egress, links, count, e);
 }

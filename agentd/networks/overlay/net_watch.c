@@ -10,6 +10,7 @@
 #include <sys/epoll.h>
 
 #include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/ipv6.h"
 #include "common/clock.h"
 #include "common/log.h"
 
@@ -207,7 +208,7 @@ static int look_at_firewalls(struct net *n, char ret[FIREWALL_TEXT_BYTES], struc
     uint32_t generation = 0;
     int rc;
 
-    describe_outside(n, outside);
+    describe_outside(n, IP_V4, outside);
     rc = firewall_look_legacy(n->host_ns, outside, ret, e);
     if (rc == 0 && ret[0] == '\0')
         rc = nft_generation(n->egress.nft, &generation, e);
@@ -410,12 +411,38 @@ size_t net_check(struct net *n, const Skep__NetworkDifference **ret, size_t max)
     return n->check.count;
 }
 
+/* Returns what keeps the tasks from reaching the outside by IPv6, or "". */
+static const char *ipv6_problem(struct net *n, char text[FIREWALL_TEXT_BYTES])
+{
+    char outside[NAMES_BYTES];
+
+    for (size_t i = 0; i < n->network_count; i++) {
+        const struct overlay *o = n->networks[i]->overlay;
+
+        if (o == NULL || !o->egress6 || o->host_link == 0)
+            continue;
+        if (!ipv6_is_on_link(n->host_ns, o->index))
+            return "IPv6 is disabled on the host; run 'sysctl net.ipv6.conf.all.disable_ipv6=0'";
+        if (o->egress_error6.code != 0)
+            return o->egress_error6.message;
+    }
+    if (n->egress.error6.code != 0 || n->egress.v6.table.text == NULL)
+        return n->egress.error6.message;
+    describe_outside(n, IP_V6, outside);
+    if (outside[0] == '\0')
+        return "the host has no default route for IPv6; add one if tasks need it";
+    return firewall_look_nft6(n->egress.nft, outside, text, NULL) == 0 ? text : "";
+}
+
 size_t net_warnings(struct net *n, struct arena *a, const Skep__NetworkDifference **ret, size_t max)
 {
     struct differences d = { .arena = a, .network_id = "" };
-    char outside[NAMES_BYTES];
+    char outside[NAMES_BYTES], text[FIREWALL_TEXT_BYTES];
+    const char *problem6 = ipv6_problem(n, text);
 
-    describe_outside(n, outside);
+    if (problem6[0] != '\0')
+        differences_add(&d, "host", problem6, "outgoing IPv6");
+    describe_outside(n, IP_V4, outside);
     firewall_warn(n->host_ns, n->egress.nft, outside, NET_ENGINE_CONF, &d);
     knock_report(n->knock, &d);
     size_t count = MIN(MIN(d.count, (size_t)DIFFERENCES_MAX), max);

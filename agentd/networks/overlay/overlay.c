@@ -7,6 +7,8 @@
 
 #include "agentd/networks/linux/dial.h"
 #include "agentd/networks/linux/netns.h"
+#include "agentd/networks/overlay/egress.h"
+#include "agentd/networks/overlay/ipv6.h"
 #include "agentd/networks/overlay/isolation.h"
 #include "agentd/networks/overlay/names.h"
 #include "agentd/networks/overlay/net.h"
@@ -65,6 +67,8 @@ int overlay_open(const struct overlay_host *host, const char *id, uint32_t index
     o->router_table.keeps_chains = true; /* it changes with every task of a replica */
     o->router_table6 = o->router_table;
     o->router_table6.family = "ip6";
+    o->egress_table6 = o->router_table6;
+    o->egress_table6.table = NAMES_EGRESS_TABLE;
     o->state = (struct reconcile){ .nl = &o->nl,
                                    .protocol = NAMES_PROTOCOL,
                                    .kinds = 1 << OBJECT_ADDRESS | 1 << OBJECT_NEIGHBOUR |
@@ -95,6 +99,7 @@ void overlay_close(struct overlay *o, bool keep)
         return;
     static_table_deinit(&o->router_table);
     static_table_deinit(&o->router_table6);
+    static_table_deinit(&o->egress_table6);
     static_table_deinit(&o->uplink_table);
     if (o->nft != NULL)
         nft_close(o->nft);
@@ -268,31 +273,35 @@ static void program_fragments(struct overlay *o, const struct net_plan *p)
     log_warn("net.fragments", "network=%s error=\"%s\"", o->id, e.message);
 }
 
-/* Programs R's own nftables table. Packets that tasks send to the host get the link's address, so
- * that networks may have the same subnets. An internal network sends only answers. Tasks cannot
+/* Writes the chains of the link to the host. Packets that tasks send there get the link's address,
+ * so that networks may have the same subnets. An internal network sends only answers. Tasks cannot
  * send VXLAN to a node, which would take it for another node's packet of any network. */
+static int put_uplink_rules(const struct net_plan *p, const char *more_nat, struct buf *text)
+{
+    CLEANUP_FREE char *vxlan = xasprintf("udp dport %u ", p->data_path_port);
+
+    return buf_printf(text,
+                      "chain forward { type filter hook forward priority filter; policy accept;\n"
+                      "iifname \"" NAMES_UP "\" oifname \"" NAMES_UP "\" drop\n"
+                      "oifname \"" NAMES_UP "\" %sct state new drop\n}\n"
+                      "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
+                      "oifname \"" NAMES_UP "\" masquerade\n%s}\n",
+                      p->internal ? "" : vxlan, more_nat);
+}
+
 static int program_table(struct overlay *o, const struct net_plan *p, struct err *e)
 {
     CLEANUP_BUF struct buf text = BUF_INIT(ROUTER_TABLE_BYTES_MAX);
-    char vxlan[80], resolver[RESOLVER_RULE_BYTES];
-    char silence[SILENCE_RULES_BYTES], proxy[PROXY_RULE_BYTES];
-
-    (void)snprintf(vxlan, sizeof(vxlan),
-                   "oifname \"" NAMES_UP "\" udp dport %u ct state new drop\n", p->data_path_port);
+    char resolver[RESOLVER_RULE_BYTES], silence[SILENCE_RULES_BYTES], proxy[PROXY_RULE_BYTES];
     int rc = buf_printf(&text,
                         "chain pre { type nat hook prerouting priority dstnat; policy accept;\n"
                         "%s}\n"
                         "chain output { type filter hook output priority filter; policy accept;\n"
-                        "%s}\n"
-                        "chain forward { type filter hook forward priority filter; policy accept;\n"
-                        "iifname \"" NAMES_UP "\" oifname \"" NAMES_UP "\" drop\n"
-                        "%s}\n"
-                        "chain post { type nat hook postrouting priority srcnat; policy accept;\n"
-                        "oifname \"" NAMES_UP "\" masquerade\n%s}\n",
-                        resolver_rule(p, resolver), silence_rules(p, silence),
-                        p->internal ? "oifname \"" NAMES_UP "\" ct state new drop\n" : vxlan,
-                        proxy_rule(p, proxy));
-    if (rc < 0 || put_probe_rules(o, p, &text) < 0 || replicas_write_router(p, &text) < 0 ||
+                        "%s}\n",
+                        resolver_rule(p, resolver), silence_rules(p, silence));
+
+    if (rc < 0 || put_uplink_rules(p, proxy_rule(p, proxy), &text) < 0 ||
+        put_probe_rules(o, p, &text) < 0 || replicas_write_router(p, &text) < 0 ||
         put_unheard_rules(p, &text) < 0 || isolation_write(p, IP_V4, &text) < 0)
         return err_set(e, ERR_TOO_BIG, "nftables: the router's table is too large");
     return static_table_apply(&o->router_table, buf_str(&text), e);
@@ -307,11 +316,30 @@ static int program_table6(struct overlay *o, const struct net_plan *p, struct er
     return static_table_apply(&o->router_table6, buf_str(&text), e);
 }
 
+/* A failure costs the network only its way out by IPv6, to which R then gets no route. */
+static void keep_egress6(struct overlay *o, const struct net_plan *p, struct differences *d)
+{
+    CLEANUP_BUF struct buf text = BUF_INIT(ROUTER_TABLE_BYTES_MAX);
+    struct err e = { 0 };
+
+    if (!o->egress6 || put_uplink_rules(p, "", &text) < 0 ||
+        (!ipv6_is_on_link(o->host->ns, o->index) &&
+         buf_append_str(&text, EGRESS_REFUSAL(NAMES_TASK_LINKS)) < 0))
+        return;
+    int rc = d->repair ? static_table_apply(&o->egress_table6, buf_str(&text), &e) : 0;
+
+    if (rc == 0 && o->egress_table6.dump != NULL)
+        rc = static_table_check(&o->egress_table6, d, &e);
+    if (d->repair)
+        egress_note_error(&o->egress_error6, rc, &e);
+}
+
 static int begin(struct overlay *o, const struct net_plan *p, struct err *e)
 {
     o->v6 = false;
     for (size_t i = 0; i < p->subnet_count; i++)
         o->v6 = o->v6 || p->subnets[i].subnet.address.family == IP_V6;
+    o->egress6 = o->v6 && !p->internal;
     if (p->self_vtep.family == 0)
         return err_set(e, ERR_UNAVAILABLE, "the managers do not know this node's address yet");
     if (p->vni == 0 || p->vni >= 1u << 24)
@@ -338,6 +366,7 @@ int overlay_apply(struct overlay *o, const struct net_plan *p, struct err *e)
         rc = program_table6(o, p, e);
     if (rc == 0) {
         program_fragments(o, p);
+        keep_egress6(o, p, &d);
         overlay_want(o, p);
         rc = reconcile_apply(&o->state, e);
     }
@@ -354,6 +383,7 @@ int overlay_check(struct overlay *o, const struct net_plan *p, struct difference
     if (rc == 0)
         rc = overlay_devices(o, p, d, e);
     if (rc == 0) {
+        keep_egress6(o, p, d);
         overlay_want(o, p);
         rc = reconcile_check(&o->state, d, e);
     }

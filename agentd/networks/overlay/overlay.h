@@ -27,7 +27,7 @@ struct overlay {
     int ns; /* R */
     struct nl nl;
     struct nft *nft;
-    struct static_table router_table, router_table6, uplink_table;
+    struct static_table router_table, router_table6, egress_table6, uplink_table;
     int fragments_up; /* the device and the MTU for which uplink_table was made */
     uint32_t fragments_mtu;
     struct links links; /* devices of R, as read last */
@@ -36,8 +36,10 @@ struct overlay {
     uint32_t mtu, vni;  /* as the devices were made */
     uint16_t port;
     struct ip vtep;
-    bool v6;                /* the plan has IPv6 subnets */
-    struct reconcile state; /* addresses, neighbours, FDB entries, routes */
+    bool v6;                  /* the plan has IPv6 subnets */
+    bool egress6;             /* and the network is not internal */
+    struct err egress_error6; /* why R has no egress_table6 */
+    struct reconcile state;   /* addresses, neighbours, FDB entries, routes */
     bool devices_known;
 };
 

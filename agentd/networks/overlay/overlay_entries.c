@@ -2,6 +2,7 @@
  * router. */
 #include "agentd/networks/overlay/overlay_internal.h"
 
+#include "agentd/networks/overlay/ipv6.h"
 #include "agentd/networks/overlay/names.h"
 
 static void route(struct overlay *o, const struct ip *to, int device, const struct ip *via)
@@ -27,18 +28,22 @@ static void want_subnets(struct overlay *o, const struct net_plan *p)
     }
 }
 
-static void want_uplink(struct overlay *o, const struct net_plan *p)
+static void want_uplink(struct overlay *o, const struct net_plan *p, uint8_t family)
 {
-    struct names_link l = names_link(o->index);
-    struct route here = { .destination = { l.router, 30 }, .device = o->up, .source = l.router };
-    struct route out = { .destination = { .address = { .family = IP_V4 } },
+    struct names_link l = names_link_of(o->index, family);
+    struct route here = { .destination = { l.router, l.prefix },
+                          .device = o->up,
+                          .source = l.router };
+    struct route out = { .destination = { .address = { .family = family } },
                          .device = o->up,
                          .via = l.host };
 
     if (o->up == 0)
         return;
-    objects_add_address(&o->state.want, o->up, &l.router, 30);
+    objects_add_address(&o->state.want, o->up, &l.router, l.prefix);
     objects_add_route(&o->state.want, &here);
+    if (family == IP_V6) /* R asks for the host's MAC address only from a link-local address */
+        objects_add_address(&o->state.want, o->up, &NAMES_ROUTER6, 64);
     if (!p->internal)
         objects_add_route(&o->state.want, &out);
 }
@@ -84,7 +89,6 @@ static void want_remote(struct overlay *o, const struct net_plan *p, const struc
 
 static void want_local(struct overlay *o, const struct plan_endpoint *x)
 {
-    const struct ip router = { .family = IP_V6, .bytes = { 0xfe, 0x80, [15] = 1 } };
     const struct ip *key = x->v4.family != 0 ? &x->v4 : &x->v6;
     int device = overlay_task_link(o, x->task_id);
     uint8_t mac[6];
@@ -97,7 +101,7 @@ static void want_local(struct overlay *o, const struct plan_endpoint *x)
         route(o, &x->v4, device, NULL);
     }
     if (o->v6 && x->v6.family != 0) {
-        objects_add_address(&o->state.want, device, &router, 64);
+        objects_add_address(&o->state.want, device, &NAMES_ROUTER6, 64);
         objects_add_neighbour(&o->state.want, device, &x->v6, mac);
         route(o, &x->v6, device, NULL);
     }
@@ -106,7 +110,9 @@ static void want_local(struct overlay *o, const struct plan_endpoint *x)
 void overlay_want(struct overlay *o, const struct net_plan *p)
 {
     want_subnets(o, p);
-    want_uplink(o, p);
+    want_uplink(o, p, IP_V4);
+    if (o->egress_table6.dump != NULL && ipv6_is_on_link(o->host->ns, o->index))
+        want_uplink(o, p, IP_V6);
     want_peers(o, p);
     for (size_t i = 0; i < p->endpoint_count; i++) {
         if (p->endpoints[i].peer >= 0)

@@ -142,7 +142,7 @@ TEST(damaged_rules_drop_nothing)
 {
     enum { BYTES = 1024 };
     uint8_t *mem = xcalloc(1, BYTES);
-    const struct firewall_packet p = { "sk0", "eth0", false };
+    const struct firewall_packet p = { "sk0", "eth0", .dnat = false };
 
     for (unsigned seed = 1; seed < 20000; seed++) {
         uint32_t x = seed * 2654435761u;
@@ -162,7 +162,7 @@ TEST(a_rule_drops_only_if_it_is_whole)
         struct xt_standard_target target;
     } rule = { .entry = { .target_offset = sizeof(rule.entry), .next_offset = sizeof(rule) },
                .target.verdict = -NF_DROP - 1 };
-    const struct firewall_packet p = { "sk0", "eth0", false };
+    const struct firewall_packet p = { "sk0", "eth0", .dnat = false };
 
     for (size_t size = 0; size <= sizeof(rule); size++) {
         const struct firewall_entries t = { &rule, size, 0, 0 };

@@ -111,7 +111,7 @@ static const char *look(bool repair, bool *ret_changed)
     struct err e = { 0 };
 
     d = (struct differences){ .arena = &h.arena, .network_id = "", .repair = repair };
-    ck_assert_msg(forward_check(nft, &d, &e) == 0, "%s", e.message);
+    ck_assert_msg(forward_check(nft, "ip", &d, &e) == 0, "%s", e.message);
     ck_assert_uint_le(d.count, 1);
     *ret_changed = d.count > 0;
     return d.count > 0 ? d.items[0]->problem : "";
@@ -135,7 +135,7 @@ TEST_LOOP(the_operators_rules_come_first, 0, ARRAY_LEN(orders))
     ck_assert_str_eq(look(false, &changed), "");
     ck_assert_str_eq(rules("FORWARD"), o->forward);
     ck_assert_str_eq(rules("DOCKER-USER"), o->operators);
-    forward_remove(nft);
+    forward_remove(nft, "ip");
     ck_assert_ptr_null(strstr(rules("FORWARD"), "sk+"));
     ck_assert_str_eq(rules("DOCKER-USER"), o->operators);
 }
