@@ -6,7 +6,7 @@
 . "$(dirname "$0")/lib/test.sh"
 role=$here/../../deploy/ansible/roles/skep
 work=/mnt running=$(uname -r)
-for folder in $work /boot /etc/apt /var/lib/{apt,dpkg} /var/cache/apt /var/log; do mount -t tmpfs none "$folder" || exit; done
+for folder in $work /boot /run /etc/apt /var/lib/{apt,dpkg} /var/cache/apt /var/log; do mount -t tmpfs none "$folder" || exit; done
 mkdir -p /etc/apt/{apt.conf,preferences}.d /var/lib/dpkg/{info,updates} /var/log/apt $work/{bin,archive}
 echo "deb [trusted=yes] file:$work/archive ./" >/etc/apt/sources.list
 echo 'APT::VersionedKernelPackages { "linux-.*"; };' >/etc/apt/apt.conf.d/kernels
@@ -33,10 +33,11 @@ host_with() {
     rm -f /boot/* $work/archive/* /var/lib/dpkg/{status,info/*} /var/lib/apt/extended_states && touch /var/lib/dpkg/status
     publish "$running" 1 && apt-get -qq install "linux-image-$1" >/dev/null
 }
+# prepare [IS-NEW]
 prepare() {
     python "import types, skep_packages
 packages = skep_packages.Packages(types.SimpleNamespace(check_mode=False, warn=print))
-packages.prepare_kernels()
+packages.prepare_kernels(${1:-True})
 print(packages.changed)"
 }
 
@@ -46,6 +47,10 @@ for kind in virtual-hwe-24.04 aws; do
     publish 99.0-1-x 3 && apt-get -qq dist-upgrade --autoremove >/dev/null
     check "after an update, the running and the next kernel have DRBD" ls "/boot/drbd-$running" /boot/{drbd,vmlinuz}-99.0-1-x
 done
+host_with aws
+same "a node without mirrors keeps its kernels" False "$(prepare False)"
+mkdir -p /run/skep/mirrors $work/disks/one && ln -s $work/disks /run/skep/mirrors/disks
+same "a node with a mirror gets the modules" True "$(prepare False)"
 host_with aws && touch "/boot/drbd-$running"
 same "a kernel that includes DRBD gets nothing" False "$(prepare)"
 rm "/boot/drbd-$running" && apt-mark -qq hold linux-image-aws && prepare >/dev/null
@@ -56,7 +61,7 @@ index
 says "so is a kernel without such a package" 'lacks DRBD 8.4.*linux-image-generic' prepare
 
 command -v ufw >/dev/null || { skip "ufw is not installed" && finish; }
-cp -a /etc/ufw $work && mount --bind $work/ufw /etc/ufw && mount -t tmpfs none /run || exit
+cp -a /etc/ufw $work && mount --bind $work/ufw /etc/ufw || exit
 ip netns add peer && ip link add near type veth peer name far netns peer && ip link set near up && ip addr add 10.0.0.1/24 dev near
 ip -n peer -batch - <<<$'link set far up\naddr add 10.0.0.2/24 dev far\naddr add 10.0.0.3/24 dev far'
 ufw logging off >/dev/null && ufw default reject >/dev/null && ufw --force enable >/dev/null

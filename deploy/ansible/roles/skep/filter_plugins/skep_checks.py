@@ -266,6 +266,9 @@ def firewall_advice(hosts: Hosts, planned: Plan, sent: list[dict[str, str]], mar
         elif peers or host["new"] and host["agent"]:
             commands = (ufw_commands if kind == "ufw" else firewalld_commands)(host, peers, rules)
             purpose = "To admit the cluster's traffic" if peers else "Unless you have opened it for HTTPS and mirrors"
+            if kind == "firewalld":
+                found.append("Note: the reload below drops rules that are not permanent, so check that the one for SSH "
+                             "is. Tasks in the zone trusted reach every port of their host.")
             found += [f"{kind} is active on {name}. {purpose}, run there as root:", *(f"  {c}" for c in commands)]
     if unknown:
         found.append(f"Ports of {', '.join(unknown)} are closed, but neither ufw nor firewalld is active there. Look "

@@ -116,8 +116,11 @@ class Packages:
             except Failure as failure:
                 self.module.warn(f"{failure}\nBefore you use mirrors, correct that and run there: apt install {name}")
 
-    def prepare_kernels(self) -> None:
+    def prepare_kernels(self, new: bool) -> None:
         """Ubuntu's virtual and cloud kernels have DRBD in a package that their images leave out."""
+        # These packages are large and can bring a newer kernel, which nobody expects of an upgrade without mirrors.
+        if not new and not any(Path("/run/skep/mirrors/disks").glob("*")):
+            return
         installed, running = set(installed_versions()), os.uname().release
         kernels = [path.name.removeprefix("vmlinuz-") for path in Path("/boot").glob("vmlinuz-*")]
         extras = {f"linux-modules-extra-{kernel}" for kernel in kernels
@@ -132,13 +135,13 @@ class Packages:
                              "drbd-dkms if it is installed, and boot a current kernel that has the module, such as "
                              "that of linux-image-generic.")
 
-    def prepare_mirrors(self) -> None:
+    def prepare_mirrors(self, new: bool) -> None:
         """Debian's package has the usage count switched off, and loads the module only at the next boot."""
         try:
             self.add_missing(["drbd-utils", "e2fsprogs"])
         except Failure as failure:
             self.module.warn(f"The host lacks programs for mirrors. {failure}")
-        self.prepare_kernels()
+        self.prepare_kernels(new)
         if shutil.which("modprobe") and not self.module.check_mode:
             subprocess.run(["modprobe", "-qa", "drbd", "loop"], capture_output=True)
 
@@ -199,6 +202,7 @@ def main() -> None:
         "engine": {"type": "list", "elements": "str", "default": []},
         "optional": {"type": "list", "elements": "str", "default": []},
         "mirrors": {"type": "bool", "default": False},
+        "new": {"type": "bool", "default": False},
         "file": {},
         "origin": {},
     })
@@ -208,7 +212,7 @@ def main() -> None:
         if params["step"] == "prepare":
             packages.prepare(params["engine"], params["optional"])
             if params["mirrors"]:
-                packages.prepare_mirrors()
+                packages.prepare_mirrors(params["new"])
         elif params["step"] == "install":
             packages.install(params["file"], params["origin"])
         elif not module.check_mode:

@@ -10,6 +10,7 @@
     engine: "{{ skep_engine_package if skep_agent | bool and skep_engine_package else [] }}"
     optional: "{{ ['uacme', 'ca-certificates', 'restic', 'openssh-client'] + (['haproxy'] if skep_agent | bool else []) }}"
     mirrors: "{{ skep_agent | bool }}"
+    new: "{{ skep_profile.new }}"
 
 - name: Install the program for DNS records
   skep_packages:
