@@ -38,9 +38,13 @@ bool ipv6_is_on_link(int ns, uint32_t index)
 static const struct step {
     const char *name, *was, *value;
 } steps[] = {
-    { "accept_ra", "1", "2" },        { NULL }, /* the switch itself */
-    { "forwarding", "0", "0" },       { "forwarding", "1", "1" },
-    { "force_forwarding", "1", "1" }, { "accept_ra", "1", "1" },
+    { "accept_ra", "1", "2" },
+    /* A step without a name is the switch itself. */
+    { NULL },
+    { "forwarding", "0", "0" },
+    { "forwarding", "1", "1" },
+    { "force_forwarding", "1", "1" },
+    { "accept_ra", "1", "1" },
 };
 
 int ipv6_switch_forwarding(int ns, struct nl *nl, bool on, struct err *e)
