@@ -9,15 +9,14 @@
 #include "managerd/consensus/replica/replica.h"
 #include "managerd/entrance/core/dns_configure.h"
 #include "managerd/entrance/dns_records.h"
-#include "managerd/https/dns/text_record.h"
+#include "managerd/https/dns/trial.h"
 
 enum { CONFLICTS_MAX = 8 };
 
 /* It lives in the arena of its call. */
 struct change {
     struct incoming *in;
-    bool tried;
-    char *warning;
+    ProtobufCMessage *answer; /* NULL until the trial has ended */
     unsigned conflicts;
 };
 
@@ -28,7 +27,8 @@ struct dns_trial {
     struct arena arena;
     const Skep__DnsSettings *settings;
     struct id value;
-    const char *unknown_variable;
+    bool has_news; /* a mere take-over is tried briefly, because visitors may be waiting for it */
+    Skep__DnsConfigureResponse found;
     int rc;
     struct err error;
 };
@@ -49,22 +49,11 @@ static void try_zones(void *ctx, struct job *thread)
 {
     struct dns_trial *t = ctx;
     int cancel_fd = job_cancel_fd(thread);
-    const struct lexicon l = { &t->arena, t->settings, &cancel_fd };
+    const struct provider p = { &t->arena, t->settings, &cancel_fd };
 
     thread_drop_priority(); /* the program would inherit it */
-    t->rc = lexicon_check_installed(t->settings->provider, &t->error);
-    for (size_t i = 0; t->rc == 0 && i < t->settings->n_zones; i++) {
-        const char *zone = t->settings->zones[i];
-        const char *name = arena_printf(&t->arena, "_skep-test.%s", zone);
-
-        t->rc = text_record_add(&l, name, t->value.s, &t->error);
-        if (t->rc == 0)
-            t->rc = text_record_remove(&l, name, t->value.s, &t->error);
-        if (t->rc < 0)
-            t->rc = err_wrap(&t->error, t->rc, "cannot change the zone %.60s", zone);
-    }
-    if (t->rc == 0)
-        t->unknown_variable = lexicon_unknown_variable(&l);
+    skep__dns_configure_response__init(&t->found);
+    t->rc = provider_try(&p, t->value.s, t->has_news, &t->found, &t->error);
 }
 
 static void on_tried(void *ctx)
@@ -72,12 +61,7 @@ static void on_tried(void *ctx)
     struct dns_trial *t = ctx;
 
     dns_of(calls_of(t->change->in))->trial = NULL;
-    t->change->tried = true;
-    if (t->unknown_variable != NULL)
-        t->change->warning =
-            arena_printf(&t->change->in->arena,
-                         "%s has no effect; 'lexicon %s --help' lists the provider's options",
-                         t->unknown_variable, t->settings->provider);
+    t->change->answer = message_clone_arena(&t->change->in->arena, &t->found.base);
     if (t->rc < 0)
         incoming_fail(t->change->in, t->rc, &t->error);
     else
@@ -93,7 +77,9 @@ static int start_trial(struct change *c, const Skep__DnsSettings *settings, stru
         return err_set(e, ERR_PRECONDITION,
                        "the leader is still trying other DNS settings; repeat this in a minute");
     struct dns_trial *t = xcalloc(1, sizeof(*t));
+    const Skep__DnsSettings *given = ((Skep__DnsConfigureRequest *)c->in->request)->settings;
 
+    t->has_news = given != NULL && protobuf_c_message_get_packed_size(&given->base) > 0;
     t->change = c;
     t->settings = (Skep__DnsSettings *)message_clone_arena(&t->arena, &settings->base);
     t->value = id_from_prng(&calls->prng);
@@ -123,10 +109,8 @@ void dns_calls_drop(struct calls *calls)
 static void on_stored(void *ctx, int rc, const struct err *e)
 {
     struct change *c = ctx;
-    Skep__DnsConfigureResponse answer = SKEP__DNS_CONFIGURE_RESPONSE__INIT;
+    Skep__DnsConfigureResponse none = SKEP__DNS_CONFIGURE_RESPONSE__INIT;
 
-    answer.warnings = &c->warning;
-    answer.n_warnings = c->warning != NULL;
     /* The leader writes the same objects. */
     if ((rc == -ERR_CONFLICT || rc == -ERR_EXISTS) && ++c->conflicts < CONFLICTS_MAX &&
         replica_leading(calls_of(c->in)->replica))
@@ -134,7 +118,7 @@ static void on_stored(void *ctx, int rc, const struct err *e)
     else if (rc < 0)
         incoming_fail(c->in, rc, e);
     else
-        incoming_reply(c->in, &answer.base);
+        incoming_reply(c->in, c->answer != NULL ? c->answer : &none.base);
 }
 
 /* The change is also built before the trial, so that a wrong request reaches no provider. */
@@ -152,7 +136,7 @@ static void advance(struct change *c)
 
     if (rc == 0)
         rc = replica_fit_level(replica, tx, &e);
-    if (rc == 0 && settings != NULL && !c->tried) {
+    if (rc == 0 && settings != NULL && c->answer == NULL) {
         rc = start_trial(c, settings, &e);
     } else if (rc == 0) {
         audit_attach(c->in, tx);

@@ -8,7 +8,7 @@
 #include "common/thread.h"
 #include "managerd/consensus/replica/replica.h"
 #include "managerd/entrance/core/dns.h"
-#include "managerd/https/dns/lexicon.h"
+#include "managerd/https/dns/provider.h"
 #include "managerd/model/dns_names.h"
 
 struct dns_job {
@@ -44,7 +44,7 @@ static void ask_provider(void *ctx, struct job *thread)
     int cancel_fd = job_cancel_fd(thread);
 
     thread_drop_priority(); /* the program would inherit it */
-    j->answer = lexicon_call(&(struct lexicon){ &j->arena, j->settings, &cancel_fd }, &j->call);
+    j->answer = provider_ask(&(struct provider){ &j->arena, j->settings, &cancel_fd }, &j->call);
 }
 
 static void on_answer(void *ctx)
@@ -76,6 +76,8 @@ static void start_job(struct calls *calls, const struct provider_call *call)
     j->call.name = arena_strdup(&j->arena, call->name);
     if (call->value != NULL)
         j->call.value = arena_strdup(&j->arena, call->value);
+    if (call->traits != NULL)
+        j->call.traits = (Skep__DnsTraits *)message_clone_arena(&j->arena, &call->traits->base);
     j->thread = job_launch(calls->loop, ask_provider, on_answer, j, &e);
     if (j->thread != NULL)
         return;

@@ -10,7 +10,7 @@
 #include "managerd/health/part.h"
 #include "managerd/host/options.h"
 #include "managerd/https/acme/uacme.h"
-#include "managerd/https/dns/lexicon.h"
+#include "managerd/https/dns/rest.h"
 #include "managerd/images/logins/helper.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/dns_names.h"
@@ -76,6 +76,16 @@ static void add_certificates(struct need_list *l, struct arena *a, const struct 
                  purpose);
 }
 
+static void add_dns(struct need_list *l, const struct store *s)
+{
+    if (dns_settings_of(s) == NULL || backup_is_rehearsal(s))
+        return;
+    if (rest_driver_of(dns_settings_of(s)->provider) != NULL)
+        need_add(l, check_bundle, CA_BUNDLE, "keep DNS records");
+    else
+        need_add(l, provider_check_installed, dns_settings_of(s)->provider, "keep DNS records");
+}
+
 /* A receiver that fails is a problem already, and a missing heartbeat is its monitor's alarm. */
 static void add_receivers(struct need_list *l, struct arena *a, const struct store *s)
 {
@@ -132,8 +142,7 @@ Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a)
 
         add_backups(l, s);
         add_certificates(l, a, s);
-        if (dns_settings_of(s) != NULL && !backup_is_rehearsal(s))
-            need_add(l, lexicon_check_installed, dns_settings_of(s)->provider, "keep DNS records");
+        add_dns(l, s);
         if (floating_settings(s)->hook[0] != '\0')
             need_add(l, floating_hook_check, floating_settings(s)->hook,
                      "move the floating address");

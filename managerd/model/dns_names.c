@@ -9,6 +9,7 @@
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
+#include "managerd/store/each.h"
 
 enum { TTL_S_DEFAULT = 60, TTL_S_MAX = 86400, ALIASES_MAX = 8, WANTED_SHOWN = 4 };
 
@@ -47,6 +48,11 @@ const char *dns_settings_zone(const Skep__DnsSettings *d, const char *name)
         rest++;
     }
     return NULL;
+}
+
+const char *dns_settings_variable(const Skep__DnsSettings *d, const char *key)
+{
+    return value_of(d->env, d->n_env, key);
 }
 
 uint32_t dns_settings_ttl_s(const Skep__DnsSettings *d)
@@ -260,6 +266,16 @@ const Skep__DnsName *dns_name_find(const struct store *s, const char *name)
     return n != NULL && strcmp(n->name, name) == 0 ? n : NULL;
 }
 
+bool dns_name_is_proxied(const Skep__DnsName *n)
+{
+    return n != NULL && n->traits != NULL && n->traits->proxied;
+}
+
+bool dns_name_is_remnant(const Skep__DnsName *n)
+{
+    return dns_name_is_proxied(n) && n->n_addresses == 0 && n->state == DNS_NAME_STATE(PENDING);
+}
+
 bool dns_name_is_pending(const struct store *s, const char *name)
 {
     if (dns_settings_zone(dns_settings_of(s), name) == NULL || dns_settings_paused(s))
@@ -274,7 +290,7 @@ const Skep__DnsName *dns_name_resolve(const struct store *s, const Skep__DnsName
     for (int i = 0; i < ALIASES_MAX && n->state == DNS_NAME_STATE(FOREIGN); i++) {
         const Skep__DnsName *target = dns_name_find(s, n->detail);
 
-        if (target == NULL)
+        if (target == NULL || dns_name_is_remnant(target))
             break;
         n = target;
     }
@@ -438,4 +454,15 @@ bool dns_names_follow(const struct store *s, const Skep__Node *lost)
     while (count > 0 && targets[count - 1].health != TARGET_HEALTHY)
         count--;
     return name_count > 0 && count > 0;
+}
+
+uint32_t dns_names_ttl_s(const struct store *s)
+{
+    uint32_t ttl_s = dns_settings_ttl_s(dns_settings_of(s));
+
+    EACH_OBJECT (Skep__DnsName, n, s, SKEP__KIND__KIND_DNS_NAME) {
+        if (n->n_published > 0 && n->traits != NULL && !n->traits->proxied)
+            ttl_s = MAX(ttl_s, n->traits->ttl_seconds);
+    }
+    return ttl_s;
 }

@@ -23,6 +23,8 @@ const Skep__DnsSettings *dns_settings_of(const struct store *s);
 bool dns_settings_paused(const struct store *s);
 /* Returns the longest zone that has the name, or NULL. The settings may be NULL. */
 const char *dns_settings_zone(const Skep__DnsSettings *d, const char *name);
+/* Returns NULL if the env file does not set it. */
+const char *dns_settings_variable(const Skep__DnsSettings *d, const char *key);
 /* Returns 0 if the settings' own value is invalid. */
 uint32_t dns_settings_ttl_s(const Skep__DnsSettings *d);
 
@@ -55,6 +57,10 @@ size_t dns_targets(struct arena *a, const struct store *s, const char *lost_id,
 
 struct id dns_name_id(const char *name);
 const Skep__DnsName *dns_name_find(const struct store *s, const char *name);
+/* Tells whether the name, which may be NULL, is or last was behind the provider's proxy. */
+bool dns_name_is_proxied(const Skep__DnsName *n);
+/* Tells whether the object only remembers that its name was proxied. */
+bool dns_name_is_remnant(const Skep__DnsName *n);
 /* Tells whether the leader is about to make the name's first records. */
 bool dns_name_is_pending(const struct store *s, const char *name);
 
@@ -86,7 +92,8 @@ struct dns_verdict {
 struct dns_verdict dns_name_judge(const struct dns_facts *f, const char *name);
 
 /* Tells whether, after the loss of this node, the records of every routed name would point only at
- * other, healthy hosts. They do so dns_settings_ttl_s() later. */
+ * other, healthy hosts. They do so dns_names_ttl_s() later. */
 bool dns_names_follow(const struct store *s, const Skep__Node *lost);
+uint32_t dns_names_ttl_s(const struct store *s);
 
 #endif

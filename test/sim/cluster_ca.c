@@ -77,6 +77,7 @@ static void start_job(void *ctx, const struct issuer_job *job)
     if (job->kind == JOB_ORDER && strcmp(n->directory, job->directory) != 0)
         *n = (struct ca_name){ .name = n->name,
                                .directory = arena_strdup(&ca->arena, job->directory) };
+    ca->dns_jobs += job->dns != NULL;
     n->busy = true;
     n->ordering = job->kind == JOB_ORDER;
     n->done_ms = ca->world->now_ms + ca->job_ms;

@@ -30,7 +30,7 @@ struct sim_ca {
     struct advice advice;      /* the same for all certificates */
     bool allows_early;         /* the test causes renewals before their time, so T1 does not hold */
 
-    unsigned orders, writes, questions;
+    unsigned orders, writes, questions, dns_jobs;
     struct err broken;
 
     struct world *world;

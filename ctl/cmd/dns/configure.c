@@ -110,11 +110,12 @@ const struct cmd command_dns_configure = {
     .name = "dns configure", .run = dns_configure,
     .summary = "Let the cluster keep the DNS records of its routes, or show the settings",
     .details = "The leader points every routed name in the zones at the healthy hosts, or at the floating address, and "
-               "answers the DNS challenges of wildcards. It uses the program lexicon, and leaves alone the records that it "
+               "answers the DNS challenges of wildcards. Cloudflare, Hetzner and DigitalOcean need only a token, and other "
+               "providers the program lexicon. It leaves alone the records that it "
                "did not make. A host without a public address of its own needs the label public-address. Later calls change "
                "only the settings that they name.",
     OPTIONS(STR("env-file", 0, "file", NULL, "File with the provider's variables, such as LEXICON_CLOUDFLARE_AUTH_TOKEN", "@file"),
-            STR("provider", 0, "name", NULL, "Provider as lexicon names it, such as cloudflare, or ddns for BIND and Knot", NULL),
+            STR("provider", 0, "name", NULL, "Provider: cloudflare, hetzner, digitalocean, or one of lexicon's, such as ddns for BIND and Knot", NULL),
             BOOL("remove", 0, "Forget the provider and its credentials; the records stay"),
             BOOL("take-over", 0, "Adopt the routed names' records that point at this cluster's hosts, and resume after a restore"),
             LIST("zone", 0, "name", "Zone at the provider, such as example.com; those given replace the former ones", NULL)),

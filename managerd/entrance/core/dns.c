@@ -21,6 +21,7 @@ struct dns_keeper {
     int64_t configured_at; /* of the settings to which the names' memories belong */
     uint64_t due_ms, ran_ms;
     uint64_t repaid_ms; /* when the calls so far no longer count against the burst */
+    uint64_t paused_ms; /* until then, the provider wants no request */
     bool waits;
     struct arena arena; /* of the call */
     struct provider_call call;
@@ -134,19 +135,19 @@ static void advance(struct pass *p, struct kept_name *name)
 /* Retries and routine calls leave half of the burst to the loss of a host. */
 static const struct provider_call *start_call(struct dns_keeper *k, const struct name_step *step)
 {
-    uint64_t burst = step->urgency >= URGENT_RETRY ? DNS_BURST / 2 : DNS_BURST;
-    uint64_t credit_ms = (burst - 1) * DNS_CALL_MS;
+    uint64_t credit_ms = DNS_BURST_MS / (step->urgency >= URGENT_RETRY ? 2 : 1) - DNS_CALL_MS;
+    uint64_t start_ms = MAX(k->repaid_ms > credit_ms ? k->repaid_ms - credit_ms : 0, k->paused_ms);
 
-    if (k->repaid_ms > k->ran_ms + credit_ms) {
-        k->due_ms = MIN(k->due_ms, k->repaid_ms - credit_ms);
+    if (start_ms > k->ran_ms) {
+        k->due_ms = MIN(k->due_ms, start_ms);
         return NULL;
     }
-    k->repaid_ms = MAX(k->repaid_ms, k->ran_ms) + DNS_CALL_MS;
     arena_reset(&k->arena);
     k->call = step->call;
     k->call.name = arena_strdup(&k->arena, step->call.name);
     if (step->call.value != NULL)
         k->call.value = arena_strdup(&k->arena, step->call.value);
+    k->call.traits = step->memory->traits;
     k->caller = step->memory;
     k->waits = true;
     return &k->call;
@@ -165,6 +166,7 @@ const struct provider_call *dns_keeper_run(struct dns_keeper *k, const struct co
         return NULL;
     if (settings != NULL && settings->configured_at != k->configured_at) {
         k->configured_at = settings->configured_at;
+        k->paused_ms = 0;
         forget_names(k);
     }
     match_store(k, env->store);
@@ -203,6 +205,8 @@ void dns_keeper_on_answer(struct dns_keeper *k, const struct provider_answer *an
                           uint64_t now_ms)
 {
     name_on_answer(k->caller, &k->call, answer, now_ms);
+    k->repaid_ms = MAX(k->repaid_ms, k->ran_ms) + (answer->cost_ms ? answer->cost_ms : DNS_CALL_MS);
+    k->paused_ms = now_ms + answer->pause_ms;
     k->waits = false;
     k->due_ms = 0;
 }

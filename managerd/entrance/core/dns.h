@@ -6,9 +6,10 @@
 #include "managerd/model/core.h"
 #include "managerd/model/dns_call.h"
 
-/* After so many calls in a row, each further one waits. Providers allow a few thousand requests an
- * hour, and a call makes two or three. */
-enum { DNS_BURST = 120, DNS_CALL_MS = 3000 };
+/* Each answer says what time its requests cost, and the keeper may be DNS_BURST_MS in debt. Those
+ * of lexicon cannot be counted: it makes two or three, and providers allow a few thousand an hour.
+ */
+enum { DNS_BURST_MS = 360 * 1000, DNS_CALL_MS = 3000 };
 
 /* A keeper lasts for one leadership. */
 struct dns_keeper;

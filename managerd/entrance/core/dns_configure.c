@@ -11,6 +11,8 @@
 #include "managerd/model/routes.h"
 #include "managerd/requests/core/https.h"
 
+#define PROVIDERS "cloudflare, hetzner, digitalocean, or a name that 'lexicon --help' lists"
+
 enum { PROVIDER_CHARS_MAX = 32, ZONES_MAX = 16, SETTINGS_BYTES_MAX = 32 << 10 };
 
 /* Other programs have these names for what lexicon calls ddns. */
@@ -38,8 +40,7 @@ static int check_variables(struct arena *a, const Skep__DnsSettings *d, struct e
             return err_set(e, ERR_INVALID,
                            "the env file may only set " DNS_TTL_VARIABLE
                            " and variables that begin "
-                           "with %s; correct it, or --provider, which takes a name that 'lexicon "
-                           "--help' lists",
+                           "with %s; correct it, or --provider, which takes " PROVIDERS,
                            prefix);
     }
     if (dns_settings_ttl_s(d) == 0)
@@ -90,8 +91,7 @@ static int take_settings(struct arena *a, const Skep__DnsSettings *given, Skep__
             "the cluster has no DNS provider yet; give --provider, --env-file and --zone");
     if (strlen(d->provider) > PROVIDER_CHARS_MAX ||
         !text_consists_of(d->provider, "abcdefghijklmnopqrstuvwxyz0123456789_"))
-        return err_set(e, ERR_INVALID,
-                       "--provider takes a name that 'lexicon --help' lists, such as cloudflare");
+        return err_set(e, ERR_INVALID, "--provider takes " PROVIDERS);
     if (is_name_server(d->provider))
         return err_set(
             e, ERR_INVALID,

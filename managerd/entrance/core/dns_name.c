@@ -6,13 +6,19 @@
 #include <string.h>
 
 #include "common/backoff.h"
+#include "common/message.h"
+#include "common/text.h"
 #include "common/text_list.h"
+#include "managerd/store/levels.h"
 
 enum {
     FRESH_MS = 60 * 1000, /* an older list justifies no change */
     RETRY_MS_MIN = 2000,
     FAILURES_SHOWN = 2, /* a provider may list a change only a moment later */
     FOREIGN_SHOWN = 3,
+    PAUSE_MS_SHOWN = 10 * 1000,
+    NAMES_MANY = 1024, /* beyond so many names, old remnants are forgotten */
+    REMNANT_S = 30 * 86400,
 };
 
 static const char *const type_names[RECORD_TYPES] = { "A", "AAAA", "CNAME" };
@@ -35,6 +41,7 @@ void name_memory_deinit(struct name_memory *m)
     for (size_t t = 0; t < RECORD_TYPES; t++)
         arena_deinit(&m->listed[t].arena);
     free(m->error);
+    free(m->traits);
     *m = (struct name_memory){ 0 };
 }
 
@@ -86,7 +93,12 @@ void name_on_answer(struct name_memory *m, const struct provider_call *call,
 
     while (type < RECORD_CNAME && strcmp(type_names[type], call->type) != 0)
         type++;
+    if (answer->traits != NULL) {
+        free(m->traits);
+        m->traits = (Skep__DnsTraits *)message_clone(&answer->traits->base);
+    }
     if (answer->error != NULL) {
+        m->failures += answer->pause_ms >= PAUSE_MS_SHOWN; /* its cause is shown at once */
         note_failure(m, answer->error, now_ms);
         return;
     }
@@ -287,7 +299,9 @@ static char *read_lists(struct name_step *s, bool covered)
 
             if (adopts && !is_own(s, value)) {
                 LIST_ADD(s->arena, n->n_addresses, n->addresses, value);
-                s->memory->must_create = true;
+                /* Only a name server lists a wildcard's records, and others refuse a duplicate. */
+                s->memory->must_create =
+                    strcmp(dns_settings_of(s->env->store)->provider, "ddns") == 0;
             }
             if (covered || is_own(s, value))
                 LIST_ADD(s->arena, n->n_published, n->published, value);
@@ -426,7 +440,14 @@ static void remove_records(struct name_step *s)
     struct name_memory *m = s->memory;
 
     if (s->next.n_addresses == 0) {
-        s->forgets = true;
+        /* If its route returns, a proxied name must not get records without the proxy. */
+        s->forgets = !dns_name_is_proxied(&s->next) ||
+                     (store_count(s->env->store, SKEP__KIND__KIND_DNS_NAME) > NAMES_MANY &&
+                      (s->env->wall_ns - s->stored->meta->updated_at) / TEXT_NS_PER_S > REMNANT_S);
+        set_state(s, DNS_NAME_STATE(PENDING), "");
+        s->next.take_over = false;
+        m->failures = 0;
+        forget_lists(m);
     } else if (s->next.state == DNS_NAME_STATE(FOREIGN)) {
         watch_foreign(s);
     } else if (s->env->now_ms < m->unrouted_ms + NAME_UNROUTED_MS) {
@@ -447,6 +468,10 @@ static void remove_records(struct name_step *s)
 void name_decide(struct name_step *s, bool routed)
 {
     s->next = *s->stored;
+    if (s->memory->traits == NULL && s->stored->traits != NULL)
+        s->memory->traits = (Skep__DnsTraits *)message_clone(&s->stored->traits->base);
+    if (level_of_cluster(s->env->store) >= LEVEL_7)
+        s->next.traits = s->memory->traits;
     s->urgency = NO_CALL;
     s->due_ms = CORE_NEVER;
     if (!routed && !s->memory->unrouted)

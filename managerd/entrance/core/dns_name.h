@@ -28,6 +28,7 @@ struct name_memory {
     char changed[IP_CHARS + 1]; /* the address of a change that no list has confirmed yet */
     bool created;               /* that change was a creation */
     bool must_create;           /* the listed records may only be a wildcard's */
+    Skep__DnsTraits *traits;    /* the newest; NULL: none are known */
     uint32_t failures;
     uint64_t retry_ms;
     char *error;

@@ -82,7 +82,7 @@ int uacme_check_programs(const struct uacme_order *o, struct err *e)
     if (rc == 0 && o->job.hook[0] != '\0')
         rc = check_hook(o, e);
     else if (rc == 0 && o->job.dns != NULL)
-        rc = lexicon_check_installed(o->job.dns->provider, e);
+        rc = provider_check_installed(o->job.dns->provider, e);
     else if (rc == 0 && o->job.name[0] == '*')
         rc = err_set(e, ERR_PRECONDITION,
                      "a wildcard needs a DNS hook; run 'ctl cluster update --acme-dns-hook NAME', "
@@ -253,17 +253,25 @@ static const char *challenge_name(const struct run *r)
     return arena_printf(r->arena, "_acme-challenge.%s", domain_of(&r->order->job));
 }
 
+/* A name and its wildcard share their challenges' name, and must not sweep each other's away. */
+static const char *challenge_owner(const struct run *r)
+{
+    const struct issuer_job *job = &r->order->job;
+
+    return arena_printf(r->arena, "%s%s", job->account->thumbprint, job->name[0] == '*' ? "" : "@");
+}
+
 static int ask_provider(struct run *r, bool begins, const char *value, struct err *e)
 {
-    const struct lexicon l = { r->arena, r->order->job.dns, r->order->cancel_fd };
-    const char *name = challenge_name(r), *owner = r->order->job.account->thumbprint;
+    const struct provider p = { r->arena, r->order->job.dns, r->order->cancel_fd };
+    const char *name = challenge_name(r), *owner = challenge_owner(r);
 
     if (!begins)
-        return text_record_remove_marked(&l, name, value, owner, e);
-    int rc = text_record_add_marked(&l, name, value, owner, e);
+        return text_record_remove_marked(&p, name, value, owner, e);
+    int rc = text_record_add_marked(&p, name, value, owner, e);
 
     if (rc == 0)
-        text_record_await(&l, name, value);
+        text_record_await(&p, name, value);
     return rc;
 }
 
@@ -311,8 +319,8 @@ static int issue(struct run *r, struct err *e)
 {
     /* The CA may have accepted an interrupted order's challenge, and then asks for no other. */
     if (r->order->job.dns != NULL)
-        text_record_sweep(&(struct lexicon){ r->arena, r->order->job.dns, r->order->cancel_fd },
-                          challenge_name(r), r->order->job.account->thumbprint);
+        text_record_sweep(&(struct provider){ r->arena, r->order->job.dns, r->order->cancel_fd },
+                          challenge_name(r), challenge_owner(r));
     int rc = run_uacme(r, "issue", "./site.csr", e);
     bool declined = r->order->job.dns != NULL && output_after(r, "no challenge completed") != NULL;
 

@@ -54,6 +54,7 @@ struct name {
     bool routed;           /* and without an own certificate */
     uint64_t spec_version; /* the newest of its services' */
     bool retry;            /* one of them was updated after the last order */
+    bool by_dns;           /* the order after this check avoids the DNS provider's proxy */
     enum step step;
     uint64_t settings;          /* a hash of those that the step began with */
     Skep__Certificate *unsaved; /* is proposed until it is stored; the name waits meanwhile */
@@ -274,8 +275,9 @@ static void start_job(const struct pass *p, const struct name *n, const Skep__Ce
 {
     const Skep__DnsSettings *dns = dns_settings_of(p->env->store);
     /* Other names keep HTTP challenges, whose renewals do not depend on the provider. */
-    bool by_provider =
-        p->settings.hook[0] == '\0' && n->text[0] == '*' && dns_settings_zone(dns, n->text) != NULL;
+    bool by_provider = p->settings.hook[0] == '\0' &&
+                       (n->text[0] == '*' || (n->by_dns && kind == JOB_ORDER)) &&
+                       dns_settings_zone(dns, n->text) != NULL;
     const struct issuer_job job = { .kind = kind,
                                     .name = n->text,
                                     .directory = p->settings.directory,
@@ -528,7 +530,11 @@ void issuer_on_check(struct issuer *is, const struct core_env *env, const char *
         enter(is, n, IDLE);
         return;
     }
-    switch (v.outcome) {
+    /* The provider's proxy may demand a login or a certificate, or turn only the CA away. */
+    n->by_dns = dns_name_is_proxied(dns_name_find(env->store, name)) &&
+                !dns_settings_paused(env->store) && r->error.code == 0 &&
+                (v.outcome != CHECK_PASSED || c.failures % 2 == 1);
+    switch (n->by_dns ? CHECK_PASSED : v.outcome) {
     case CHECK_PASSED:
         n->failed = (struct failed_checks){ 0 };
         enter(is, n, CHECKED);

@@ -2,20 +2,17 @@
 
 #include <ctype.h>
 #include <jansson.h>
-#include <pthread.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/spawn.h"
-#include "common/text_list.h"
 #include "managerd/images/logins/helper.h"
 #include "managerd/model/dns_names.h"
 
 enum {
     CALL_S_MAX = 30,
     OUTPUT_BYTES_MAX = 1 << 20,
-    SECRET_CHARS_MIN = 4,
     EXIT_USAGE = 2,
 };
 
@@ -49,97 +46,61 @@ int lexicon_check_installed(const char *provider, struct err *e)
     return 0;
 }
 
-/* ---- errors ---- */
-
-/* Searches the original, because one value may be a part of another. */
-static void hide(char *copy, const char *text, const char *secret, size_t size)
-{
-    for (size_t i = 0; size >= SECRET_CHARS_MIN && text[i] != '\0'; i++) {
-        if (strncmp(text + i, secret, size) == 0)
-            memset(copy + i, '*', size);
-    }
-}
-
-char *lexicon_quote(const struct lexicon *l, const char *text)
-{
-    char *copy = arena_strdup(l->arena, text);
-
-    for (size_t i = 0; i < l->settings->n_env; i++)
-        hide(copy, text, l->settings->env[i]->value, strlen(l->settings->env[i]->value));
-    /* A message may have only a part of a value, or have its punctuation escaped. */
-    for (size_t i = 0; i < l->settings->n_env; i++) {
-        for (const char *word = l->settings->env[i]->value; *word != '\0';) {
-            size_t size = 0;
-
-            while (isalnum((unsigned char)word[size]))
-                size++;
-            hide(copy, text, word, size);
-            word += MAX(size, (size_t)1);
-        }
-    }
-    for (char *query = copy; (query = strchr(query, '?')) != NULL; query++)
-        memset(query + 1, '*', strcspn(query + 1, " \n"));
-    char *end = copy;
-
-    /* One star does not tell a length. */
-    for (const char *c = copy; *c != '\0'; c++) {
-        if (*c != '*' || end == copy || end[-1] != '*')
-            *end++ = *c;
-    }
-    *end = '\0';
-    return helper_last_line(l->arena, copy);
-}
-
 /* ---- running ---- */
 
-static const char *const *environment(const struct lexicon *l)
+static const char *const *environment(const struct provider *p)
 {
     /* lexicon would download the list of public suffixes on every start. These two proxies are no
      * URLs, so that it contacts nobody and takes the list that it came with. */
     static const char *const fixed[] = { HELPER_PATH, "https://publicsuffix.org_proxy=/",
                                          "https://raw.githubusercontent.com_proxy=/",
                                          "TLDEXTRACT_CACHE_PATH=", "PYTHONDONTWRITEBYTECODE=1" };
-    const Skep__DnsSettings *d = l->settings;
-    const char **env = arena_array(l->arena, ARRAY_LEN(fixed) + d->n_env + 1, sizeof(*env));
+    const Skep__DnsSettings *d = p->settings;
+    const char **env = arena_array(p->arena, ARRAY_LEN(fixed) + d->n_env + 1, sizeof(*env));
 
     memcpy(env, fixed, sizeof(fixed));
     for (size_t i = 0; i < d->n_env; i++)
         env[ARRAY_LEN(fixed) + i] =
-            arena_printf(l->arena, "%s=%s", d->env[i]->key, d->env[i]->value);
+            arena_printf(p->arena, "%s=%s", d->env[i]->key, d->env[i]->value);
     env[ARRAY_LEN(fixed) + d->n_env] = NULL;
     return env;
 }
 
-static int run_program(const struct lexicon *l, const struct provider_call *call,
+/* lexicon does not translate these two names into the providers' spellings. */
+static const char *spell_name(const struct provider *p, const char *name, const char *zone)
+{
+    if (strcmp(p->settings->provider, "route53") == 0 && name[0] == '*')
+        return arena_printf(p->arena, "\\052%s", name + 1);
+    return strcmp(p->settings->provider, "gandi") == 0 && strcmp(name, zone) == 0 ? "@" : name;
+}
+
+static int run_program(const struct provider *p, const struct provider_call *call,
                        struct spawn_watch *w, struct child *ret_child, struct err *e)
 {
     static const char *const actions[] = {
         [PROVIDER_LIST] = "list", [PROVIDER_CREATE] = "create", [PROVIDER_DELETE] = "delete"
     };
-    /* Some providers change a record by replacing the whole zone. */
-    static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
-    const char *zone = dns_settings_zone(l->settings, call->name);
+    const char *zone = dns_settings_zone(p->settings, call->name);
     /* clang-format off */
     const char *const argv[] = {
-        find_program(e), "--config-dir=/usr/share", arena_printf(l->arena, "--delegated=%s", zone),
-        l->settings->provider, actions[call->action], zone, call->type,
-        "--output=JSON", "--log_level=CRITICAL", arena_printf(l->arena, "--name=%s", call->name),
-        arena_printf(l->arena, "--ttl=%u", dns_settings_ttl_s(l->settings)),
-        call->value != NULL ? arena_printf(l->arena, "--content=%s", call->value) : NULL, NULL,
+        find_program(e), "--config-dir=/usr/share", arena_printf(p->arena, "--delegated=%s", zone),
+        p->settings->provider, actions[call->action], zone, call->type,
+        "--output=JSON", "--log_level=CRITICAL",
+        arena_printf(p->arena, "--name=%s", spell_name(p, call->name, zone)),
+        arena_printf(p->arena, "--ttl=%u", dns_settings_ttl_s(p->settings)),
+        call->value != NULL ? arena_printf(p->arena, "--content=%s", call->value) : NULL, NULL,
     };
     /* clang-format on */
     const struct spawn s = { .argv = argv,
-                             .env = environment(l),
+                             .env = environment(p),
                              .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_PIPE },
                              .own_group = true };
 
     if (argv[0] == NULL)
         return -ERR_NOT_FOUND;
-    (void)pthread_mutex_lock(&turn);
     w->deadline_ms = clock_now_ms() + CALL_S_MAX * UINT64_C(1000);
     int rc = spawn_run(&s, w, ret_child, e);
 
-    (void)pthread_mutex_unlock(&turn);
     if (rc == -ERR_TIMEOUT)
         return err_set(e, ERR_TIMEOUT, "the provider has not answered within %d s", CALL_S_MAX);
     return rc < 0 ? err_wrap(e, rc, "lexicon") : 0;
@@ -148,16 +109,9 @@ static int run_program(const struct lexicon *l, const struct provider_call *call
 static void add_value(struct arena *a, const json_t *content, struct provider_answer *answer)
 {
     const char *text = json_string_value(content);
-    char address[IP_CHARS + 1];
-    struct ip ip;
 
-    if (text == NULL)
-        text = "an alias"; /* or another record of the provider's own kind */
-    char *value =
-        helper_last_line(a, ip_parse(text, &ip, NULL) == 0 ? ip_format(&ip, address) : text);
-
-    if (answer->count < PROVIDER_VALUES_MAX && !text_list_has(answer->values, answer->count, value))
-        LIST_ADD(a, answer->count, answer->values, value);
+    /* A record of the provider's own kind has no text. */
+    (void)provider_add_value(a, text != NULL ? text : "an alias", answer);
 }
 
 static struct provider_answer read_answer(struct arena *a, const struct provider_call *call,
@@ -182,6 +136,12 @@ static struct provider_answer read_answer(struct arena *a, const struct provider
             add_value(a, content, &answer);
         for (size_t k = 0; k < json_array_size(content); k++)
             add_value(a, json_array_get(content, k), &answer);
+    }
+    /* The other types would overwrite it in turn. */
+    if (answer.count > 0 && strcmp(call->type, "A") == 0) {
+        answer.traits = MESSAGE_NEW(a, dns_traits);
+        answer.traits->ttl_seconds =
+            (uint32_t)json_integer_value(json_object_get(json_array_get(result, 0), "ttl"));
     }
     json_decref(result);
     return answer;
@@ -221,66 +181,72 @@ static const char *explain_ddns(const char *errors)
     return NULL;
 }
 
-const char *lexicon_explain(const struct lexicon *l, int status, const char *errors)
+const char *lexicon_explain(const struct provider *p, int status, const char *errors)
 {
-    const char *cause = strcmp(l->settings->provider, "ddns") == 0 ? explain_ddns(errors) : NULL;
+    const char *cause = strcmp(p->settings->provider, "ddns") == 0 ? explain_ddns(errors) : NULL;
 
     if (status == EXIT_USAGE && strstr(errors, "invalid choice") != NULL)
-        return arena_printf(l->arena, "'lexicon --help' lists no provider %s",
-                            l->settings->provider);
+        return arena_printf(p->arena, "'lexicon --help' lists no provider %s",
+                            p->settings->provider);
     /* Its own advice names the package of another project. */
     if (strstr(errors, "extra dependencies that are missing") != NULL)
-        return arena_printf(l->arena,
+        return arena_printf(p->arena,
                             "lexicon lacks a Python module for %s; on every manager, install it "
                             "(python3-boto3 for route53, python3-zeep for gransy)",
-                            l->settings->provider);
+                            p->settings->provider);
     if (cause != NULL)
         return cause;
-    return arena_printf(l->arena, "lexicon has failed: %s", lexicon_quote(l, errors));
+    if (strcmp(p->settings->provider, "gandi") == 0 &&
+        (strstr(errors, "401 Client") || strstr(errors, "403 Client") || strstr(errors, "xmlrpc")))
+        return arena_printf(p->arena,
+                            "Gandi's tokens need lexicon 3.18 and LEXICON_GANDI_API_PROTOCOL=rest; "
+                            "lexicon has failed: %s",
+                            provider_quote(p, errors));
+    return arena_printf(p->arena, "lexicon has failed: %s", provider_quote(p, errors));
 }
 
-struct provider_answer lexicon_call(const struct lexicon *l, const struct provider_call *call)
+struct provider_answer lexicon_call(const struct provider *p, const struct provider_call *call)
 {
     CLEANUP_BUF struct buf output = BUF_INIT(OUTPUT_BYTES_MAX), errors = BUF_INIT(OUTPUT_BYTES_MAX);
-    struct spawn_watch w = { .cancel_fd = l->cancel_fd, .output = &output, .errors = &errors };
+    struct spawn_watch w = { .cancel_fd = p->cancel_fd, .output = &output, .errors = &errors };
     struct child child = { 0 };
     struct err e = { 0 };
-    int rc = lexicon_check_installed(l->settings->provider, &e);
+    int rc = lexicon_check_installed(p->settings->provider, &e);
 
     if (rc == 0)
-        rc = run_program(l, call, &w, &child, &e);
+        rc = run_program(p, call, &w, &child, &e);
     if (rc < 0)
-        return (struct provider_answer){ .error = arena_strdup(l->arena, e.message) };
+        return (struct provider_answer){ .error = arena_strdup(p->arena, e.message) };
     if (child.status == 0)
-        return read_answer(l->arena, call, buf_str(&output));
-    return (struct provider_answer){ .error = lexicon_explain(l, child.status, buf_str(&errors)) };
+        return read_answer(p->arena, call, buf_str(&output));
+    return (struct provider_answer){ .error = lexicon_explain(p, child.status, buf_str(&errors)) };
 }
 
-const char *lexicon_unknown_variable(const struct lexicon *l)
+const char *lexicon_unknown_variable(const struct provider *p)
 {
     CLEANUP_BUF struct buf help = BUF_INIT(OUTPUT_BYTES_MAX);
-    const char *const argv[] = { find_program(NULL), l->settings->provider, "--help", NULL };
+    const char *const argv[] = { find_program(NULL), p->settings->provider, "--help", NULL };
     const struct spawn s = { .argv = argv,
-                             .env = environment(l),
+                             .env = environment(p),
                              .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_NULL },
                              .own_group = true };
-    struct spawn_watch w = { .cancel_fd = l->cancel_fd,
+    struct spawn_watch w = { .cancel_fd = p->cancel_fd,
                              .output = &help,
                              .deadline_ms = clock_now_ms() + CALL_S_MAX * UINT64_C(1000) };
     struct child child = { 0 };
 
     if (argv[0] == NULL || spawn_run(&s, &w, &child, NULL) < 0 || child.status != 0)
         return NULL;
-    char *options = arena_strdup(l->arena, buf_str(&help));
+    char *options = arena_strdup(p->arena, buf_str(&help));
 
     for (char *c = options; *c != '\0'; c++)
         *c = (char)(*c == '-' ? '_' : *c == '\n' ? ' ' : toupper((unsigned char)*c));
-    for (size_t i = 0; i < l->settings->n_env; i++) {
-        const char *key = l->settings->env[i]->key;
-        size_t prefix = strlen("LEXICON__") + strlen(l->settings->provider);
+    for (size_t i = 0; i < p->settings->n_env; i++) {
+        const char *key = p->settings->env[i]->key;
+        size_t prefix = strlen("LEXICON__") + strlen(p->settings->provider);
 
         if (strcmp(key, DNS_TTL_VARIABLE) != 0 &&
-            strstr(options, arena_printf(l->arena, " __%s ", key + prefix)) == NULL)
+            strstr(options, arena_printf(p->arena, " __%s ", key + prefix)) == NULL)
             return key;
     }
     return NULL;

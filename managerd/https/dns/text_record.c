@@ -7,13 +7,11 @@
 
 #include "common/clock.h"
 #include "common/hash.h"
-#include "common/linux/job.h"
 #include "common/message.h"
 #include "common/text_list.h"
 #include "managerd/model/dns_names.h"
 
 enum {
-    LISTS_MAX = 3,
     PAUSE_MS = 2000,
     SPREAD_MS_MAX = 180 * 1000,
     SETTLE_MS = 5000, /* one address of a name server may stand for many machines */
@@ -21,54 +19,29 @@ enum {
     MESSAGE_BYTES_MAX = 4096,
 };
 
-/* Returns false if the work was canceled. */
-static bool pause_for(const struct lexicon *l, uint32_t ms)
-{
-    return !job_is_canceled(l->cancel_fd != NULL ? *l->cancel_fd : -1, ms);
-}
-
 /* ---- the provider ---- */
 
-int text_record_remove(const struct lexicon *l, const char *name, const char *value, struct err *e)
+int text_record_remove(const struct provider *p, const char *name, const char *value, struct err *e)
 {
-    const struct lexicon steady = { l->arena, l->settings, NULL };
-    const struct provider_call call = { PROVIDER_DELETE, name, "TXT", value };
-    const char *error = lexicon_call(&steady, &call).error;
+    const struct provider steady = { p->arena, p->settings, NULL };
+    const struct provider_call call = { PROVIDER_DELETE, name, "TXT", .value = value };
+    const char *error = provider_insist(&steady, &call).error;
 
     return error != NULL ? err_set(e, ERR_PRECONDITION, "%s", error) : 0;
 }
 
-/* lexicon takes a name server's refusal of an update for a success. */
-static const char *confirm(const struct lexicon *l, const char *name, const char *value)
+int text_record_add(const struct provider *p, const char *name, const char *value, struct err *e)
 {
-    const struct provider_call call = { PROVIDER_LIST, name, "TXT", NULL };
-
-    for (int tries = 0; tries < LISTS_MAX && (tries == 0 || pause_for(l, PAUSE_MS)); tries++) {
-        const struct provider_answer answer = lexicon_call(l, &call);
-
-        if (answer.error != NULL)
-            return answer.error;
-        for (size_t i = 0; i < answer.count; i++) {
-            if (strstr(answer.values[i], value) != NULL)
-                return NULL;
-        }
-    }
-    return "the provider has not made a record; check that it has this zone, and that the "
-           "credentials may change it";
-}
-
-int text_record_add(const struct lexicon *l, const char *name, const char *value, struct err *e)
-{
-    const struct provider_call call = { PROVIDER_CREATE, name, "TXT", value };
-    const char *error = lexicon_call(l, &call).error;
+    const struct provider_call call = { PROVIDER_CREATE, name, "TXT", .value = value };
+    const char *error = provider_insist(p, &call).error;
     struct err ignored = { 0 };
 
     if (error == NULL)
-        error = confirm(l, name, value);
+        error = provider_confirm(p, &call).error;
     if (error == NULL)
         return 0;
     /* A call that has failed may have made the record nevertheless. */
-    (void)!text_record_remove(l, name, value, &ignored);
+    (void)!text_record_remove(p, name, value, &ignored);
     return err_set(e, ERR_PRECONDITION, "%s", error);
 }
 
@@ -79,7 +52,7 @@ static char *mark_prefix(struct arena *a, const char *owner)
     return arena_printf(a, "skep-%016" PRIx64 "-", hash_str(owner, 0));
 }
 
-/* It lacks the value itself, for which confirm() and has_record() search. */
+/* It lacks the value itself, for which provider_confirm() and has_record() search. */
 char *text_record_mark(struct arena *a, const char *owner, const char *value)
 {
     return arena_printf(a, "%s%016" PRIx64, mark_prefix(a, owner), hash_str(value, 0));
@@ -88,15 +61,10 @@ char *text_record_mark(struct arena *a, const char *owner, const char *value)
 size_t text_record_leftovers(struct arena *a, const char *owner,
                              const struct provider_answer *listed, char ***ret_values)
 {
-    char **values = arena_array(a, listed->count + 1, sizeof(*values)), **found = NULL;
+    char **values = listed->values, **found = NULL;
     const char *prefix = mark_prefix(a, owner);
     size_t count = 0;
 
-    for (size_t i = 0; i < listed->count; i++) {
-        const char *text = listed->values[i] + (listed->values[i][0] == '"');
-
-        values[i] = arena_printf(a, "%.*s", (int)strcspn(text, "\""), text);
-    }
     for (size_t i = 0; i < listed->count; i++) {
         if (text_list_has(values, listed->count, text_record_mark(a, owner, values[i])))
             LIST_ADD(a, count, found, values[i]);
@@ -109,41 +77,41 @@ size_t text_record_leftovers(struct arena *a, const char *owner,
     return count;
 }
 
-void text_record_sweep(const struct lexicon *l, const char *name, const char *owner)
+void text_record_sweep(const struct provider *p, const char *name, const char *owner)
 {
-    const struct provider_call list = { PROVIDER_LIST, name, "TXT", NULL };
-    const struct provider_answer listed = lexicon_call(l, &list);
+    const struct provider_call list = { PROVIDER_LIST, name, "TXT", .value = NULL };
+    const struct provider_answer listed = provider_insist(p, &list);
     char **values;
-    size_t count = text_record_leftovers(l->arena, owner, &listed, &values);
+    size_t count = text_record_leftovers(p->arena, owner, &listed, &values);
 
     for (size_t i = 0; i < count; i++) {
-        const struct provider_call call = { PROVIDER_DELETE, name, "TXT", values[i] };
+        const struct provider_call call = { PROVIDER_DELETE, name, "TXT", .value = values[i] };
 
-        if (lexicon_call(l, &call).error != NULL)
+        if (provider_insist(p, &call).error != NULL)
             return;
     }
 }
 
-int text_record_add_marked(const struct lexicon *l, const char *name, const char *value,
+int text_record_add_marked(const struct provider *p, const char *name, const char *value,
                            const char *owner, struct err *e)
 {
     const struct provider_call call = { PROVIDER_CREATE, name, "TXT",
-                                        text_record_mark(l->arena, owner, value) };
-    const char *error = lexicon_call(l, &call).error;
+                                        .value = text_record_mark(p->arena, owner, value) };
+    const char *error = provider_insist(p, &call).error;
     int rc = error != NULL ? err_set(e, ERR_PRECONDITION, "%s", error)
-                           : text_record_add(l, name, value, e);
+                           : text_record_add(p, name, value, e);
 
     if (rc < 0)
-        text_record_sweep(&(struct lexicon){ l->arena, l->settings, NULL }, name, owner);
+        text_record_sweep(&(struct provider){ p->arena, p->settings, NULL }, name, owner);
     return rc;
 }
 
-int text_record_remove_marked(const struct lexicon *l, const char *name, const char *value,
+int text_record_remove_marked(const struct provider *p, const char *name, const char *value,
                               const char *owner, struct err *e)
 {
-    int rc = text_record_remove(l, name, value, e);
+    int rc = text_record_remove(p, name, value, e);
 
-    return rc < 0 ? rc : text_record_remove(l, name, text_record_mark(l->arena, owner, value), e);
+    return rc < 0 ? rc : text_record_remove(p, name, text_record_mark(p->arena, owner, value), e);
 }
 
 /* ---- the name servers ---- */
@@ -214,17 +182,17 @@ static bool has_record(const struct sockaddr_in *server, const char *name, const
 }
 
 /* A resolver would remember that the record was missing, so only the zone's servers are asked. */
-void text_record_await(const struct lexicon *l, const char *name, const char *value)
+void text_record_await(const struct provider *p, const char *name, const char *value)
 {
     struct sockaddr_in servers[SERVERS_MAX];
     uint64_t deadline_ms = clock_now_ms() + SPREAD_MS_MAX;
-    size_t count = find_servers(dns_settings_zone(l->settings, name), servers), done = 0;
+    size_t count = find_servers(dns_settings_zone(p->settings, name), servers), done = 0;
 
     while ((count == 0 || done < count) && clock_now_ms() < deadline_ms) {
         if (count > 0 && has_record(&servers[done], name, value))
             done++;
-        else if (!pause_for(l, PAUSE_MS))
+        else if (!provider_pause(p, PAUSE_MS))
             return;
     }
-    (void)pause_for(l, SETTLE_MS);
+    (void)provider_pause(p, SETTLE_MS);
 }

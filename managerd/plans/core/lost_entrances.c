@@ -50,7 +50,7 @@ static void add_hosts(struct loss *l)
         l->found->dns_follows = floating_settings(s)->n_addresses == 0 && dns_names_follow(s, node);
         if (l->found->dns_follows && dns_node_addresses(node, ips) > 0) {
             entrance->fate = FATE(DNS_FOLLOWS);
-            entrance->ttl_seconds = dns_settings_ttl_s(dns_settings_of(s));
+            entrance->ttl_seconds = dns_names_ttl_s(s);
         }
     }
 }

@@ -293,7 +293,7 @@ static void import_dns_name(struct import *im, const void *former)
     Skep__DnsName *n = import_copy(im, former);
     bool is_covered = n->n_addresses == 0 && n->n_published > 0; /* by a wildcard */
 
-    if (n->state != DNS_NAME_STATE(FOREIGN) && !is_covered)
+    if (n->state != DNS_NAME_STATE(FOREIGN) && !is_covered && !dns_name_is_remnant(n))
         claim_former_addresses(im, n);
     import_put(im, n);
 }

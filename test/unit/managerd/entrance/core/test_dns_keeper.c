@@ -37,6 +37,9 @@ static struct {
     bool ignores;       /* it answers changes with a success, and makes none */
     bool loses_leader;  /* after each change, and before its answer */
     uint64_t call_ms;
+    uint32_t cost_ms, pause_ms;
+    Skep__DnsTraits *traits;
+    size_t exposed; /* records that were made without word of the proxy */
 } zone;
 
 /* ---- the provider ---- */
@@ -64,11 +67,12 @@ static struct provider_answer serve(const struct provider_call *c)
 
     zone.calls++;
     if (zone.broken != NULL && strcmp(zone.broken, c->name) == 0)
-        return (struct provider_answer){ .error = "oops" };
+        return (struct provider_answer){ .error = "oops", .pause_ms = zone.pause_ms };
     if (c->action == PROVIDER_LIST)
         return list(c->name, c->type);
     const Skep__DnsName *stored = dns_name_find(f.s, c->name);
 
+    zone.exposed += c->action == PROVIDER_CREATE && (c->traits == NULL || !c->traits->proxied);
     ck_assert_int_ne(stored->state, DNS_NAME_STATE(FOREIGN));
     ck_assert(text_list_has(stored->addresses, stored->n_addresses, c->value));
     while (i < zone.count && (strcmp(zone.records[i].name, c->name) != 0 ||
@@ -144,8 +148,10 @@ static void pass_s(unsigned seconds)
             apply();
             dns_keeper_on_result(keeper, 0);
         } else if (call != NULL) {
-            const struct provider_answer answer = serve(call);
+            struct provider_answer answer = serve(call);
 
+            answer.cost_ms = zone.cost_ms;
+            answer.traits = zone.traits;
             now_ms += zone.call_ms;
             if (zone.loses_leader && call->action != PROVIDER_LIST)
                 change_leader();
@@ -548,12 +554,57 @@ TEST(calls_are_bounded_and_a_lost_host_comes_first)
     for (unsigned i = 0; i < 30; i++)
         route(arena_printf(&f.arena, "s%u", i), arena_printf(&f.arena, "s%u.example.com", i));
     pass_s(30);
-    ck_assert_uint_le(zone.calls, DNS_BURST + 30000 / DNS_CALL_MS);
+    ck_assert_uint_le(zone.calls, (DNS_BURST_MS + 30000) / DNS_CALL_MS);
     pass_s(3000);
     change_leader();
     node("n1", DOWN);
     pass_s(30);
     ck_assert_uint_eq(zone.count, 31 * (size_t)2);
+}
+
+TEST(the_pace_counts_what_the_requests_cost)
+{
+    zone.cost_ms = DNS_BURST_MS / 4;
+    pass_s(1);
+    ck_assert_uint_eq(zone.calls, 4);
+}
+
+TEST(a_rate_limit_stops_the_calls_of_all_names)
+{
+    zone.broken = WEB;
+    zone.pause_ms = 100 * 1000;
+    expect(1, WEB, "", "failed");
+    zone.broken = NULL;
+    route("other", "other.example.com");
+    node("n1", DOWN);
+    pass_s(98);
+    ck_assert_uint_eq(zone.calls, 1);
+    expect(2, WEB, H2 " " H3, "kept");
+}
+
+TEST_LOOP(a_proxy_is_remembered_without_route_records_or_leader, 0, 2)
+{
+    zone.traits = MESSAGE_NEW(&f.arena, dns_traits);
+    zone.traits->proxied = _i == 1;
+    zone.traits->ttl_seconds = 300;
+    expect(1, WEB, ALL, "kept");
+    ck_assert_ptr_null(dns_name_find(f.s, WEB)->traits);
+    store_tx_raise(f.tx, LEVEL_7);
+    apply();
+    pass_s(1);
+    ck_assert_uint_eq(dns_names_ttl_s(f.s), _i == 1 ? 60 : 300);
+    zone.traits = NULL;
+    remove_web();
+    pass_s(100);
+    ck_assert_uint_eq(zone.count, 0);
+    ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_DNS_NAME), _i);
+    route("www", "www.example.com");
+    by_hand("www.example.com", "CNAME", WEB);
+    expect(1, "www.example.com", WEB, "foreign");
+    change_leader();
+    route("web", WEB);
+    expect(1, WEB, ALL, "kept");
+    ck_assert_int_eq(zone.exposed == 0, _i);
 }
 
 /* ---- the settings ---- */

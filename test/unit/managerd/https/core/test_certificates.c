@@ -5,6 +5,7 @@
 #include "common/model/level.h"
 #include "managerd/https/core/status.h"
 #include "managerd/model/control.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/requests/core/requests.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -376,6 +377,25 @@ TEST_LOOP(one_bad_address_costs_one_write_and_no_order, 0, ARRAY_LEN(faults))
     ca.check.addresses[0].answer = ANSWER_NO_ROUTE;
     pass_minutes(1);
     EXPECT_ROUTE(READY, 1);
+}
+
+TEST_LOOP(a_proxied_name_uses_dns_only_where_http_fails, 0, 3)
+{
+    Skep__DnsName name = SKEP__DNS_NAME__INIT;
+    struct id id = dns_name_id("web.test");
+
+    name.id = id.s;
+    spec_set_all(&name.base, &arena, "name=web.test state=KEPT traits.proxied=true");
+    store_tx_create(w.tx, &name.base);
+    change(store_cluster(w.store), arena_printf(&arena, "dns.zones[0]=web.test dns.generation=%u",
+                                                (unsigned)store_cluster(w.store)->generation));
+    sim_ca_resolve(&ca, STRANGER, _i == 1 ? ANSWER_OTHER : ANSWER_RIGHT);
+    ca.outcome = _i == 2 ? ORDER_FAILED : ORDER_ISSUED;
+    after(0);
+    ca.outcome = ORDER_ISSUED;
+    pass_minutes(30);
+    EXPECT_ROUTE(READY, _i == 2 ? 2 : 1);
+    ck_assert_uint_eq(ca.dns_jobs, _i > 0);
 }
 
 TEST_LOOP(a_floating_address_is_no_wrong_record, 0, 2)

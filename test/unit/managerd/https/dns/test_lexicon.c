@@ -1,6 +1,7 @@
 /* What managerd repeats of lexicon's errors, and which listed challenges it takes for its own. */
 #include <string.h>
 
+#include "managerd/https/dns/lexicon.h"
 #include "managerd/https/dns/text_record.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -20,7 +21,7 @@ TEST_LOOP(an_error_shows_no_credentials, 0, (int)ARRAY_LEN(quotes))
 
     spec_set(&settings.base, &a, "env[0].value=hmac:me:c2Vj/cmV0+x=");
     spec_set_all(&settings.base, &a, "env[1].value=anna env[2].value=anna1984secret");
-    ck_assert_str_eq(lexicon_quote(&(struct lexicon){ &a, &settings, NULL }, quotes[_i][0]),
+    ck_assert_str_eq(provider_quote(&(struct provider){ &a, &settings, NULL }, quotes[_i][0]),
                      quotes[_i][1]);
 }
 
@@ -36,10 +37,10 @@ TEST_LOOP(errors_of_ddns_say_what_to_do, 0, (int)ARRAY_LEN(causes))
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__DnsSettings settings = SKEP__DNS_SETTINGS__INIT;
-    const struct lexicon l = { &a, &settings, NULL };
+    const struct provider p = { &a, &settings, NULL };
 
     spec_set(&settings.base, &a, "provider=ddns");
-    ck_assert_ptr_nonnull(strstr(lexicon_explain(&l, 1, causes[_i][0]), causes[_i][1]));
+    ck_assert_ptr_nonnull(strstr(lexicon_explain(&p, 1, causes[_i][0]), causes[_i][1]));
 }
 
 TEST(only_own_marked_challenges_are_leftovers)
@@ -48,9 +49,11 @@ TEST(only_own_marked_challenges_are_leftovers)
     char *mark = text_record_mark(&a, "me", "old"), *lone = text_record_mark(&a, "me", "gone");
     char *values[] = { arena_printf(&a, "\"%s\"", mark),     (char *)"\"old\"", (char *)"by hand",
                        text_record_mark(&a, "you", "yours"), (char *)"yours",   lone };
-    const struct provider_answer listed = { .values = values, .count = ARRAY_LEN(values) };
+    struct provider_answer listed = { 0 };
     char **found;
 
+    for (size_t i = 0; i < ARRAY_LEN(values); i++)
+        (void)provider_add_value(&a, values[i], &listed);
     ck_assert_uint_eq(text_record_leftovers(&a, "me", &listed, &found), 3);
     ck_assert_str_eq(found[0], "old");
     ck_assert_str_eq(found[1], mark);

@@ -1,0 +1,99 @@
+/* Speaks the zones and RRsets of Hetzner's Cloud API. */
+#include <string.h>
+
+#include "common/backoff.h"
+#include "managerd/https/dns/rest.h"
+
+enum { POLL_MS_MIN = 500, POLL_MS_MAX = 3000 };
+
+static bool has_next_page(const json_t *answer, int page)
+{
+    const json_t *pages = json_object_get(json_object_get(answer, "meta"), "pagination");
+
+    return rest_number(pages, "next_page") > page;
+}
+
+static const char *explain(struct arena *a, const json_t *answer)
+{
+    const char *detail = "";
+
+    (void)json_unpack((json_t *)answer, "{s{s{s[{s[s]}]}}}", "error", "details", "fields",
+                      "messages", &detail);
+    return arena_printf(a, "%s%s%s", json_member_text(json_object_get(answer, "error"), "message"),
+                        detail[0] != '\0' ? ": " : "", detail);
+}
+
+static void list(struct rest *r)
+{
+    const char *zone = arena_printf(r->arena, "/zones/%s", r->zone);
+    json_t *set, *item;
+
+    r->path = arena_printf(r->arena, "%s/rrsets", zone);
+    json_t *all =
+        rest_list(r, arena_printf(r->arena, "%s?name=%s", r->path, r->label), "rrsets", r->label);
+
+    for (size_t i = 0; (set = json_array_get(all, i)) != NULL; i++) {
+        for (size_t k = 0; (item = json_array_get(json_object_get(set, "records"), k)) != NULL;
+             k++) {
+            const char *type = json_member_text(set, "type"),
+                       *value = json_member_text(item, "value");
+
+            /* As in a zone file, a target without a final dot is relative. */
+            if (strcmp(type, "CNAME") == 0 && value[0] && !strchr(".@", value[strlen(value) - 1]))
+                value = arena_printf(r->arena, "%s.%s", value, r->zone);
+            rest_add_record(
+                r, &(struct rest_record){ type, value, (uint32_t)rest_number(set, "ttl"), item });
+        }
+    }
+    if (r->record_count > 0 && r->traits->ttl_seconds == 0)
+        r->traits->ttl_seconds = (uint32_t)rest_number(
+            json_object_get(rest_request(r, "GET", zone, NULL), "zone"), "ttl");
+}
+
+/* These actions leave the set's other records and its labels alone. They may fail later. */
+static void act(struct rest *r, const char *verb, json_t *body)
+{
+    const char *path =
+        arena_printf(r->arena, "%s/%s/%s/actions/%s", r->path, r->label, r->call->type, verb);
+    const json_t *action = json_object_get(rest_request(r, "POST", path, body), "action");
+
+    path = arena_printf(r->arena, "/zones/actions/%lld", (long long)rest_number(action, "id"));
+    for (uint32_t i = 0; strcmp(json_member_text(action, "status"), "running") == 0; i++) {
+        (void)provider_pause(r->provider, backoff_ms(i, POLL_MS_MIN, POLL_MS_MAX));
+        action = json_object_get(rest_request(r, "GET", path, NULL), "action");
+    }
+    if (strcmp(json_member_text(action, "status"), "success") != 0)
+        rest_fail(r, arena_printf(r->arena, "Hetzner's action %s has failed: %s", verb,
+                                  provider_quote(r->provider, explain(r->arena, action))));
+}
+
+/* A set that exists refuses any TTL but its own. */
+static void create(struct rest *r, const struct rest_record *record)
+{
+    act(r, "add_records",
+        json_pack("{s[{ss ss}] so*}", "records", "value", record->value, "comment",
+                  json_member_text(record->json, "comment"), "ttl",
+                  r->answer.count == 0 ? json_integer(record->ttl_s) : NULL));
+}
+
+static void remove_record(struct rest *r, const struct rest_record *record)
+{
+    act(r, "remove_records", json_pack("{s[O]}", "records", record->json));
+}
+
+const struct rest_driver rest_hetzner = {
+    .name = "Hetzner",
+    .url = "https://api.hetzner.cloud/v1",
+    .variables = { "LEXICON_HETZNER_AUTH_TOKEN" },
+    .notes = { "comment" },
+    .token_rule = "it needs a Read & Write token of the Cloud project that has the zone, not one "
+                  "of dns.hetzner.com",
+    .request_ms = 1250, /* it allows 3600 in an hour, which a floating hook shares */
+    .ttl_s_min = 60,
+    .quotes_text = true,
+    .has_next_page = has_next_page,
+    .explain = explain,
+    .list = list,
+    .create = create,
+    .remove = remove_record,
+};
