@@ -293,7 +293,7 @@ ifeq ($(HOST_SYSTEM),debian13)
   DEB_UNIT += tzdata-legacy
   DEB_TEST += binutils-gold
 else ifeq ($(HOST_SYSTEM),debian12)
-  DEB_TEST += lexicon python3-dnspython knot # Debian 13 has no lexicon.
+  DEB_TEST += lexicon python3-dnspython python3-boto3 knot # Debian 13 has no lexicon.
 endif
 
 help:

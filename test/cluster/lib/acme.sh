@@ -4,6 +4,7 @@
 
 ACME_ADDRESS=$NET.251
 ACME_DIRECTORY=https://$ACME_ADDRESS:14000/dir
+ACME_PROVIDERS=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../dns")
 # By default pebble delays validations, rejects nonces and reuses authorizations, all at random.
 ACME_CA_COMMAND=(env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0
     pebble -config pebble.json -dnsserver "$ACME_ADDRESS:53")
@@ -23,7 +24,8 @@ acme_request() { host_exec acme curl -fsS -m 30 --noproxy '*' --cacert /etc/skep
 acme_configure() {
     local dir=$1
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=acme \
-        -addext "subjectAltName=IP:$ACME_ADDRESS,DNS:acme" -keyout "$dir/api.key" -out "$dir/api.pem" 2>/dev/null || return 1
+        -addext "subjectAltName=IP:$ACME_ADDRESS,DNS:acme,$(cat "$ACME_PROVIDERS/names")" \
+        -keyout "$dir/api.key" -out "$dir/api.pem" 2>/dev/null || return 1
     cat >"$dir/pebble.json" <<JSON
 {"pebble": {"listenAddress": "$ACME_ADDRESS:14000", "managementListenAddress": "$ACME_ADDRESS:15000",
             "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80, "tlsPort": 443,
@@ -61,12 +63,28 @@ acme_dns() {
     done
 }
 
+# acme_providers FOLDER: the stand-ins use pebble's own certificate, which all hosts trust.
+acme_providers() {
+    local dir name
+    dir=$(realpath -m "${1:?which folder?}") && mkdir -p "$dir" || return 1
+    for name in cloudflare hetzner digitalocean route53 gandi; do
+        echo "LEXICON_${name^^}_AUTH_TOKEN=s3cr3tT0k3n" >"$dir/$name.env"
+    done
+    echo LEXICON_ROUTE53_AUTH_USERNAME=someone >>"$dir/route53.env"
+    echo LEXICON_GANDI_API_PROTOCOL=rest >>"$dir/gandi.env"
+    [ -e "$dir/zone.json" ] || echo '[]' >"$dir/zone.json"
+    "$0" stop acme pebble-challtestsrv || return 1
+    read -r < <(host_exec acme setsid -f "$ACME_PROVIDERS/providers.py" "$ACME_ADDRESS" "$dir" /etc/skep/api.{pem,key} 2>"$dir/log" </dev/null) ||
+        die "the stand-ins have not started; see $dir/log"
+}
+
 lab_acme() {
     acme_exists || die "this lab has no certificate authority; run: lab up --acme"
     case ${1:-} in
     dns) acme_dns "${@:2}" ;;
+    providers) acme_providers "${@:2}" ;;
     orders) awk '/ Added order / { count++ } END { print count + 0 }' "$LAB/hosts/acme/log/pebble" ;;
     root) cat "$LAB/acme-root.pem" ;;
-    *) die "acme takes dns, orders or root; see: lab help" ;;
+    *) die "acme takes dns, providers, orders or root; see: lab help" ;;
     esac
 }
