@@ -19,12 +19,15 @@
 #define PYTHON "/usr/bin/python3"
 
 enum { OUTPUT_BYTES_MAX = 256 << 10 };
+/* A superseded call gets this long in all, because a killed hook may leave its work half done. */
+enum { SUPERSEDED_CALL_MS = 30 * 1000 };
 
 struct floating_hook {
     struct loop *loop;
     struct replica *replica;
     struct loop_timer timer;
     struct job *job; /* NULL: no call runs */
+    uint64_t spared_until_ms;
 
     /* These belong to the job while it runs. */
     struct arena arena;
@@ -150,11 +153,18 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
 void floating_hook_run(struct floating_hook *h)
 {
-    if (h->job != NULL || !replica_leading(h->replica))
+    if (!replica_leading(h->replica))
         return;
     const struct core_env env = replica_env(h->replica);
-    uint64_t at_ms =
-        floating_next_call(replica_core(h->replica, &floating_ops), &env, &h->arena, &h->call);
+    struct floating *core = replica_core(h->replica, &floating_ops);
+
+    if (h->job != NULL) {
+        if (loop_now_ms(h->loop) >= h->spared_until_ms &&
+            floating_call_is_superseded(core, env.store))
+            job_cancel(h->job);
+        return;
+    }
+    uint64_t at_ms = floating_next_call(core, &env, &h->arena, &h->call);
 
     if (at_ms != 0) {
         if (at_ms != CORE_NEVER)
@@ -162,6 +172,8 @@ void floating_hook_run(struct floating_hook *h)
         return;
     }
     h->error = (struct err){ 0 };
+    h->spared_until_ms = loop_now_ms(h->loop) + SUPERSEDED_CALL_MS;
+    loop_timer_set(h->loop, &h->timer, h->spared_until_ms, on_timer, h);
     h->job = job_launch(h->loop, run_job, finish, h, &h->error);
     if (h->job == NULL)
         finish(h);

@@ -7,7 +7,7 @@
 
 struct floating_hook *floating_hook_new(struct loop *loop, struct replica *replica);
 void floating_hook_free(struct floating_hook *h);
-/* Starts the next call, if one is due and none runs. */
+/* Starts the next call, if one is due and none runs. Ends a superseded call that hangs. */
 void floating_hook_run(struct floating_hook *h);
 /* Ends the running call, because the next leader makes its own. */
 void floating_hook_cancel(struct floating_hook *h);

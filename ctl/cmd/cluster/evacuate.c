@@ -293,10 +293,11 @@ static int look_at_needs(struct watch *w, struct context *scratch, struct err *e
         return rc;
     const char *need = removal_need(scratch->arena, &seen, cluster);
 
+    w->deadline_ms = wait->began_ms + NEED_MS;
     for (size_t i = 0; i < cluster->n_floating; i++) {
         const Skep__FloatingAddress *f = cluster->floating[i];
 
-        if (!f->arrived && strcmp(f->former_node_id, n->id.s) == 0)
+        if (!f->arrived && f->hook_error[0] == '\0' && strcmp(f->former_node_id, n->id.s) == 0)
             w->deadline_ms = wait->began_ms + FLOATING_MOVE_MS;
     }
     w->done = need == NULL || w->overdue;

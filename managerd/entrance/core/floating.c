@@ -90,10 +90,12 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
         one->address = record->address;
         one->role = role_of(record, node_id);
         one->by_hook = floating_settings(s)->hook[0] != '\0';
-        one->hook_is_moving = one->by_hook && !record->arrived && record->node_id[0] != '\0';
-        /* A superseded call may still send the visitors to a host that was the holder in between.
-         */
-        if (one->hook_is_moving && one->role == ROLE(STAND_BY))
+        bool awaits_hook = one->by_hook && !record->arrived && record->node_id[0] != '\0';
+
+        /* A hook that has failed must not hold up a shutdown. */
+        one->hook_is_moving = awaits_hook && record->hook_error[0] == '\0';
+        /* A superseded call may still send the visitors to a holder in between. */
+        if (awaits_hook && one->role == ROLE(STAND_BY))
             one->role = ROLE(KEEP);
         if (record->arrived)
             one->holder_id = record->node_id;
@@ -193,6 +195,17 @@ uint64_t floating_next_call(struct floating *f, const struct core_env *env, stru
         .node_address = arena_strdup(a, status != NULL ? status->address : ""),
     };
     return 0;
+}
+
+bool floating_call_is_superseded(const struct floating *f, const struct store *s)
+{
+    const Skep__Cluster *cluster = store_cluster(s);
+
+    for (size_t i = 0; i < MIN(cluster->n_floating, ARRAY_LEN(f->memos)); i++) {
+        if (f->calling == &f->memos[i])
+            return !is_last_call(f->calling, s, cluster->floating[i]);
+    }
+    return true;
 }
 
 void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)

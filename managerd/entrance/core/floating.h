@@ -34,6 +34,8 @@ struct floating_call {
  * ask again, or CORE_NEVER for the next event. The caller makes one call at a time. */
 uint64_t floating_next_call(struct floating *f, const struct core_env *env, struct arena *a,
                             struct floating_call *ret);
+/* Tells whether the holder, the address or the hook has changed since that call began. */
+bool floating_call_is_superseded(const struct floating *f, const struct store *s);
 /* Takes the result of that call; `error` is "" after a success. The core must then run. */
 void floating_end_call(struct floating *f, const char *error, uint64_t now_ms);
 

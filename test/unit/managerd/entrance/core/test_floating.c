@@ -325,8 +325,10 @@ TEST(the_former_holder_serves_until_the_hook_has_succeeded)
     change("n2", STATUS "held=true");
     ck_assert(calls());
     ck_assert_str_eq(call.node_id, "n2");
+    ck_assert(told("n1")->hook_is_moving);
     end_call("no");
     ck_assert_str_eq(record()->hook_error, "no");
+    ck_assert(!told("n1")->hook_is_moving);
     ck_assert(!calls());
     world_run_ms(&w, 2 * (uint64_t)FLOATING_FINISH_MS);
     ck_assert_int_eq(told("n1")->role, ROLE(KEEP));
