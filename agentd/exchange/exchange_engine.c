@@ -257,10 +257,8 @@ static bool receive(struct exchange_call *c)
     close_engine(c);
     exchange_filter_finish(c->filter);
     exchange_end_pause(c->end, true);
-    if (c->stores) {
-        sharing_note_write(c->o.x->ag->sharing);
+    if (c->stores)
         c->sync = sharing_sync(c->o.x->ag->sharing, on_synced, c);
-    }
     if (c->held)
         attached_start_wait(c->start);
     else if (c->sync == NULL)

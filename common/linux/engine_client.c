@@ -33,6 +33,11 @@ static size_t on_answer(char *data, size_t one, size_t size, void *ctx)
     return p->rc < 0 ? 0 : size;
 }
 
+static size_t on_header(char *data, size_t one, size_t size, void *headers)
+{
+    return headers == NULL || buf_append(headers, data, one * size) == 0 ? size : 0;
+}
+
 static size_t on_body(char *data, size_t one, size_t size, void *ctx)
 {
     struct progress *p = ctx;
@@ -68,6 +73,11 @@ static CURLcode perform(struct progress *p)
     if (c->json != NULL) {
         headers = curl_slist_append(headers, "Content-Type: application/json");
         SET(POSTFIELDS, c->json);
+    } else if (c->grpc != NULL) {
+        headers = curl_slist_append(headers, "Content-Type: application/grpc");
+        SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
+        SET(POSTFIELDS, buf_str(c->grpc));
+        SET(POSTFIELDSIZE, (long)c->grpc->size);
     } else if (c->produce != NULL) {
         SET(UPLOAD, 1L);
         SET(UPLOAD_BUFFERSIZE, (long)BLOCK_BYTES);
@@ -86,6 +96,8 @@ static CURLcode perform(struct progress *p)
     SET(LOW_SPEED_TIME, c->silence_s);
     SET(WRITEFUNCTION, on_answer);
     SET(WRITEDATA, p);
+    SET(HEADERFUNCTION, on_header);
+    SET(HEADERDATA, c->headers);
     SET(NOPROGRESS, 0L);
     SET(XFERINFOFUNCTION, on_progress);
     SET(XFERINFODATA, p);

@@ -11,8 +11,10 @@
 /* Members that are NULL or 0 are not used, except socket, method and path. */
 struct engine_client_request {
     const char *socket, *method, *path;
-    const char *header; /* "Name: value" */
-    const char *json;   /* the request's body */
+    const char *header;     /* "Name: value" */
+    const char *json;       /* the request's body */
+    const struct buf *grpc; /* a body for containerd, which is sent with HTTP/2 */
+    struct buf *headers;    /* takes the lines of the answer's header and trailer */
     /* Supplies another body: returns a size, 0 at its end, or -ERR_*. */
     ssize_t (*produce)(void *ctx, char *data, size_t size, struct err *e);
     /* Takes the body of a successful answer in place of `answer`. */

@@ -56,7 +56,7 @@ id_of() { lab docker m1 inspect -f '{{.Id}}' "$1"; }
 
 check "a cluster" lab up -m 1 -w 1 || finish
 if lab docker w1 info | grep -q io.containerd.snapshotter; then
-    skip "damaged layers are found only in the classic image store"
+    skip "test_image_snapshots.sh covers containerd's image store"
     finish
 fi
 

@@ -2,8 +2,9 @@
  * but not their files, so after a power cut it can list an image whose files are empty.
  *
  * <state-dir>/synced-layers names what the engine had before the last sync. Only a difference from
- * that record costs a sync. After a boot, repair.c examines what the record lacks, whoever made it.
- * <state-dir>/damaged-layers names what it could not remove, and every round looks at that again.
+ * that record costs a sync. After a boot, what the record lacks is examined, whoever made it: by
+ * repair.c in the classic store, and by snapshots.c in containerd's. <state-dir>/damaged-layers
+ * names what they could not remove, and every round looks at that again.
  * The work is done in rounds on a thread, and one round serves all callers that came before it. */
 #include "agentd/images/sharing/internal.h"
 
@@ -19,12 +20,14 @@
 #include "common/folder.h"
 #include "common/image/digest.h"
 #include "common/log.h"
+#include "common/text.h"
+#include "common/tls/crypto.h"
 
 #define RECORD "synced-layers"
 #define DAMAGE_RECORD "damaged-layers"
 #define CHECKED_MARK "layers-checked" /* in the run directory, which a boot empties */
 
-enum { RECORD_BYTES_MAX = 64 << 20, ROUND_MS = 30 * 1000, RETRY_MS = 1000, DISKS_MAX = 16 };
+enum { ROUND_MS = 30 * 1000, RETRY_MS = 1000, DISKS_MAX = 16 };
 
 /* What the engine does not sync, below its root. */
 static const struct {
@@ -52,7 +55,7 @@ struct round {
     struct host host;
     struct arena arena;
     const char **folders; /* the engine's root comes first; NULL-terminated */
-    bool checks, forced;
+    bool checks;
     json_t *damage, *fetched; /* as in struct sharing */
     dev_t synced[DISKS_MAX];
     size_t synced_count;
@@ -89,11 +92,24 @@ static int sync_single(const char *path, struct err *e)
     return 0;
 }
 
-/* Writes the record of the present state, and finds what the former record lacks. */
-static int survey(struct round *r, const char *former, struct buf *record, struct unsynced *ret)
+bool sync_record_add(struct sync_record *r, struct timespec made, const char *name)
 {
-    int rc = 0;
+    size_t at = r->now.size;
 
+    /* The time tells a layer from a removed one that had the same content. */
+    r->overflowed |=
+        buf_printf(&r->now, "%lld.%09ld %s\n", (long long)made.tv_sec, made.tv_nsec, name) < 0;
+    const char *known = strstr(r->former, buf_str(&r->now) + at);
+
+    if (known != NULL)
+        r->former = known; /* both are in the same order */
+    r->new_count += known == NULL;
+    return known == NULL;
+}
+
+/* Writes the record of the present state, and finds what the former record lacks. */
+static void survey(struct round *r, struct sync_record *record, struct unsynced *ret)
+{
     *ret = (struct unsynced){ .root = r->folders[0] };
     for (size_t k = 0; k < ARRAY_LEN(watched); k++) {
         glob_t found = { 0 };
@@ -102,21 +118,10 @@ static int survey(struct round *r, const char *former, struct buf *record, struc
         (void)glob(arena_printf(&r->arena, "%s/%s", ret->root, watched[k].pattern), 0, NULL,
                    &found); /* not every engine has every folder */
         ret->paths = xrealloc_array(ret->paths, ret->count + found.gl_pathc + 1, sizeof(char *));
-        for (size_t i = 0; rc == 0 && i < found.gl_pathc; i++) {
-            size_t at = record->size;
-
-            if (stat(found.gl_pathv[i], &st) < 0)
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+            if (stat(found.gl_pathv[i], &st) < 0 ||
+                !sync_record_add(record, st.st_mtim, found.gl_pathv[i]))
                 continue;
-            /* The time tells a layer from a removed one that had the same content. */
-            rc = buf_printf(record, "%lld.%09ld %s\n", (long long)st.st_mtim.tv_sec,
-                            st.st_mtim.tv_nsec, found.gl_pathv[i]);
-            const char *line = buf_str(record) + at;
-            const char *known = strstr(former, line);
-
-            if (known != NULL) {
-                former = known; /* both are in the same order */
-                continue;
-            }
             ret->paths[ret->count++] = arena_strdup(&r->arena, found.gl_pathv[i]);
             ret->layer_count += watched[k].kind == LAYER;
             ret->tree_count += watched[k].kind != SINGLE;
@@ -124,7 +129,6 @@ static int survey(struct round *r, const char *former, struct buf *record, struc
         }
         globfree(&found);
     }
-    return rc < 0 ? err_set(&r->why, ERR_TOO_BIG, "the engine has too many layers to list") : 0;
 }
 
 static json_t *read_damage(const char *state_dir)
@@ -151,33 +155,47 @@ static int write_damage(const struct round *r, struct err *e)
 static void run(void *ctx, struct job *job)
 {
     struct round *r = ctx;
-    CLEANUP_BUF struct buf former = BUF_INIT(RECORD_BYTES_MAX), now = BUF_INIT(RECORD_BYTES_MAX);
+    CLEANUP_BUF struct buf former = BUF_INIT(RECORD_BYTES_MAX);
     const char *path = arena_printf(&r->arena, "%s/" RECORD, r->host.state_dir);
     bool known = buf_read_file(&former, path, NULL) == 0;
+    struct sync_record record = { .former = buf_str(&former), .now = BUF_INIT(RECORD_BYTES_MAX) };
     struct unsynced u;
     struct err e = { 0 };
 
     (void)job; /* host.stop ends it */
-    r->rc = survey(r, buf_str(&former), &now, &u);
+    survey(r, &record, &u);
     u.after_boot = r->checks && known;
     u.fetched = r->fetched;
-    if (r->rc == 0 && repair_images(&r->host, &u, &r->damage, &r->why) < 0 && r->checks)
+    bool listed = true;
+
+    if (r->host.containerd.socket[0] != '\0') {
+        /* A record without this line says nothing of containerd's store. */
+        u.after_boot &= !sync_record_add(&record, (struct timespec){ 0 }, "containerd");
+        listed = repair_snapshots(&r->host, &record, u.after_boot, &r->damage, &e) == 0;
+        if (!listed && u.after_boot)
+            r->rc = err_set(&r->why, ERR_UNAVAILABLE, "tasks wait for the check of the images");
+    } else if (repair_images(&r->host, &u, &r->damage, &r->why) < 0 && r->checks) {
         r->rc = -ERR_UNAVAILABLE;
+    }
+    if (r->rc == 0 && record.overflowed)
+        r->rc = err_set(&r->why, ERR_TOO_BIG, "the engine has too many layers to list");
     /* Damage that is not on record must be found again after the next boot. */
-    bool noted = write_damage(r, &e) == 0;
+    bool noted = listed && write_damage(r, &e) == 0;
+    bool has_trees = !listed || u.tree_count > 0 || record.new_count > u.count;
 
     if (!noted)
         log_warn("images.sync", "error=\"%s\"", e.message);
     for (size_t i = 0; r->rc == 0 && i < u.count; i++)
         r->rc =
             i < u.tree_count ? sync_disk(r, u.paths[i], &r->why) : sync_single(u.paths[i], &r->why);
-    for (size_t i = 0; r->rc == 0 && (r->forced || u.tree_count > 0) && r->folders[i] != NULL; i++)
+    for (size_t i = 0; r->rc == 0 && has_trees && r->folders[i] != NULL; i++)
         r->rc = sync_disk(r, r->folders[i], &r->why);
     /* A record that stays behind only causes more syncs and a longer check. */
-    if (r->rc == 0 && noted && (u.count > 0 || !known) &&
-        buf_replace_file(r->host.state_dir, RECORD, buf_str(&now), &e) < 0)
+    if (r->rc == 0 && noted && (record.new_count > 0 || !known) &&
+        buf_replace_file(r->host.state_dir, RECORD, buf_str(&record.now), &e) < 0)
         log_debug("images.sync", "error=\"%s\"", e.message);
     free(u.paths);
+    buf_deinit(&record.now);
     export_tidy(&r->host, &r->s->pushes); /* a tag that is left would keep its layers for ever */
 }
 
@@ -208,10 +226,34 @@ const char *sharing_damage(const struct sharing *s)
     return s != NULL ? docker_json_str(s->damage, "text") : "";
 }
 
+/* A snapshot is named by its layer's chain id, which the OCI image specification defines. */
+static bool has_snapshot(const json_t *layers, const json_t *snapshots)
+{
+    char id[sizeof("sha256:") + IMAGE_HEX_CHARS] = "sha256:";
+    const char *chain = NULL, *layer;
+    uint8_t digest[SHA256_BYTES];
+
+    for (size_t i = 0; (layer = json_string_value(json_array_get(layers, i))) != NULL; i++) {
+        if (i > 0) {
+            CLEANUP_FREE char *both = xasprintf("%s %s", chain, layer);
+
+            sha256_of(both, strlen(both), digest);
+            text_format_hex(id + strlen("sha256:"), digest, sizeof(digest));
+        }
+        chain = i > 0 ? id : layer;
+        if (json_object_get(snapshots, chain) != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool sharing_is_sound(const struct sharing *s, const struct engine_response *r)
 {
     json_t *image = r->status == 200 ? docker_json_parse(r->body, r->size, NULL) : NULL, *layer;
-    bool sound = image != NULL;
+    bool sound =
+        image != NULL &&
+        !has_snapshot(image_layers(image), json_object_get(s->damage, "snapshots")) &&
+        json_object_get(json_object_get(s->damage, "blobs"), docker_json_str(image, "Id")) == NULL;
     const char *path;
 
     json_object_foreach(json_object_get(s->damage, "layers"), path, layer)
@@ -244,7 +286,6 @@ static void on_round(void *ctx)
 
     s->round = NULL;
     set_damage(s, TAKE_PTR(r->damage));
-    s->must_sync |= r->rc < 0 && r->forced;
     if (r->rc < 0)
         log_warn("images.sync", "error=\"%s\"", r->why.message);
     if (!lacks_engine) {
@@ -275,7 +316,6 @@ static void on_timer(void *ctx, uint64_t now_ms)
 
     r->s = s;
     r->checks = s->unchecked;
-    r->forced = s->must_sync;
     r->damage = json_deep_copy(s->damage);
     r->fetched = TAKE_PTR(s->fetched);
     host_init(&r->host, s);
@@ -290,7 +330,6 @@ static void on_timer(void *ctx, uint64_t now_ms)
     }
     s->round = r;
     s->rounds++;
-    s->must_sync = false;
 }
 
 struct sharing_sync *sharing_sync(struct sharing *s, sharing_done_fn *done, void *ctx)
@@ -315,12 +354,6 @@ void sharing_sync_cancel(struct sharing_sync *w)
     if (w != NULL)
         DL_DELETE(w->s->syncs, w);
     free(w);
-}
-
-void sharing_note_write(struct sharing *s)
-{
-    if (s != NULL) /* the classic store's writes show in the record */
-        s->must_sync |= images_in_containerd(s->ag->images);
 }
 
 void sharing_note_engine(struct sharing *s)

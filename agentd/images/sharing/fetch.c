@@ -183,7 +183,6 @@ static void note_success(struct fetch *f)
              f->source_name, r->layers_fetched, r->layer_count, r->bytes);
     images_note_pull(f->s->ag->images,
                      &(struct images_pull){ .reference = f->tag, .downloaded = true });
-    sharing_note_write(f->s);
     f->receptions++;
     if (f->s->fetched == NULL)
         f->s->fetched = json_object();

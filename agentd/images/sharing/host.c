@@ -1,13 +1,16 @@
 /* Makes blocking calls to the engine, with bodies of any size in both directions. */
 #include "agentd/images/sharing/internal.h"
 
+#include <byteswap.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agentd/images/core/image.h"
+#include "common/bytes.h"
 
 enum {
     JSON_BYTES_MAX = 32 << 20,
+    FRAME_BYTES = 5, /* before a gRPC message: a flag, and the size with its highest byte first */
     SILENCE_S_MAX = 15 * 60, /* an engine says nothing while it packs or unpacks an image */
 };
 
@@ -16,6 +19,7 @@ void host_init(struct host *h, const struct sharing *s)
     h->engine_socket = s->ag->o.engine_socket;
     h->state_dir = s->ag->o.state_dir;
     h->api_version = MAX(engine_version(s->ag->engine), (unsigned)ENGINE_VERSION_MIN);
+    h->containerd = *images_containerd(s->ag->images);
     h->stop = false;
     h->canceled = NULL;
 }
@@ -68,6 +72,45 @@ int host_inspect(const struct host *h, const char *image, json_t **ret, struct e
     int rc = image_ref_parse(image, &checked, e);
 
     return rc < 0 ? rc : host_json(h, "GET", path, ret, e);
+}
+
+int host_containerd(const struct host *h, const char *method, const ProtobufCMessage *request,
+                    struct buf *answer, struct err *e)
+{
+    CLEANUP_BUF struct buf body = BUF_INIT(SIZE_MAX / 2), frames = BUF_INIT(RECORD_BYTES_MAX),
+                           headers = BUF_INIT(JSON_BYTES_MAX);
+    CLEANUP_FREE char *path = xasprintf("/containerd.services.%s", method);
+    CLEANUP_FREE char *space = xasprintf("containerd-namespace: %s", h->containerd.space);
+    const struct engine_client_request c = { .socket = h->containerd.socket,
+                                             .method = "POST",
+                                             .path = path,
+                                             .header = space,
+                                             .grpc = &body,
+                                             .headers = &headers,
+                                             .answer = &frames,
+                                             .limit_ms = SHARING_CALL_MS,
+                                             .is_canceled = stops,
+                                             .owner = (void *)h };
+    size_t size = protobuf_c_message_get_packed_size(request);
+    uint8_t *frame = buf_reserve(&body, FRAME_BYTES + size);
+
+    frame[0] = 0;
+    put_u32(frame + 1, bswap_32((uint32_t)size));
+    buf_commit(&body, FRAME_BYTES + protobuf_c_message_pack(request, frame + FRAME_BYTES));
+    if (engine_client_call(&c, e) != 200)
+        return err_set(e, ERR_UNAVAILABLE, "containerd does not answer at %s", c.socket);
+    const char *lines = buf_str(&headers), *why = strstr(lines, "grpc-message:");
+
+    why = why != NULL ? strchr(why, ':') : "";
+    if (strstr(lines, "grpc-status: 0\r") == NULL)
+        return err_set(e, strstr(lines, "grpc-status: 5\r") != NULL ? ERR_NOT_FOUND : ERR_IO,
+                       "containerd has refused %s%.*s", method, (int)strcspn(why, "\r"), why);
+    for (size_t at = FRAME_BYTES; answer != NULL && at <= frames.size; at += size + FRAME_BYTES) {
+        size = bswap_32(get_u32(frames.data + at - sizeof(uint32_t)));
+        if (size > frames.size - at || buf_append(answer, frames.data + at, size) < 0)
+            return err_set(e, ERR_PROTO, "containerd's answer to %s is cut short", method);
+    }
+    return 0;
 }
 
 static int append(void *archive, const char *data, size_t size, struct err *e)

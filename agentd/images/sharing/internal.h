@@ -19,6 +19,7 @@
 
 enum {
     SHARING_THREADS_MAX = TRANSFER_STREAMS_MAX, /* in each direction */
+    RECORD_BYTES_MAX = 64 << 20,
     SHARING_CALL_MS = 60 * 1000,
 };
 
@@ -60,7 +61,6 @@ struct sharing {
     struct loop_timer sync_timer;
     json_t *damage;        /* see repair_images(); NULL: none */
     json_t *fetched;       /* for the next round's `struct unsynced`; may be NULL */
-    bool must_sync;        /* even if the record shows no difference */
     atomic_bool unchecked; /* since the boot; other threads read it */
 };
 
@@ -69,6 +69,7 @@ struct sharing {
 /* What a thread knows of this host. */
 struct host {
     const char *engine_socket, *state_dir;
+    struct images_containerd containerd;
     unsigned api_version;        /* 0 = the engine's own */
     atomic_bool stop;            /* ends the calls within a second */
     const atomic_bool *canceled; /* does the same; may be NULL */
@@ -81,6 +82,9 @@ int host_call(const struct host *h, struct engine_client_request c, struct err *
 int host_json(const struct host *h, const char *method, const char *path, json_t **ret,
               struct err *e) MUST_CHECK;
 int host_inspect(const struct host *h, const char *image, json_t **ret, struct err *e) MUST_CHECK;
+/* Calls a method of containerd. A stream's messages are joined in answer, which may be NULL. */
+int host_containerd(const struct host *h, const char *method, const ProtobufCMessage *request,
+                    struct buf *answer, struct err *e) MUST_CHECK;
 /* Loads an image without settings, of layers that the classic store has. tag may be NULL. */
 int host_load_layers(const struct host *h, const json_t *layers, const char *tag,
                      char ret_id[IMAGE_LOADED_BYTES_MAX], struct err *e) MUST_CHECK;
@@ -168,7 +172,20 @@ struct reception {
 };
 int receive_image(struct reception *r, struct err *e) MUST_CHECK;
 
-/* ---- repair.c; any thread ---- */
+/* ---- repair.c and snapshots.c; any thread ---- */
+
+#define DAMAGED_IMAGE_FORMAT                                                                       \
+    "a power cut has damaged the image %s; on that host, remove all its containers (docker ps "    \
+    "-af ancestor=IMAGE), then the image, and build or load it again"
+
+struct sync_record {
+    const char *former; /* the part of it that has not been passed */
+    struct buf now;
+    size_t new_count;
+    bool overflowed;
+};
+/* durable.c: adds a line, and returns whether the former record lacks it. */
+bool sync_record_add(struct sync_record *r, struct timespec made, const char *name);
 
 /* What the engine has written below its root since the last sync. */
 struct unsynced {
@@ -187,6 +204,13 @@ struct unsynced {
  * Fails only with -ERR_UNAVAILABLE, and must then be repeated. */
 int repair_images(const struct host *h, const struct unsynced *u, json_t **damage,
                   struct err *e) MUST_CHECK;
+/* Does the same for containerd's store, which it also adds to the record. Beside "text" there are:
+ *   snapshots  by the chain id of each layer that could not be removed: when it was created
+ *   blobs      by digest: true if it is lost, and false if it refers to a lost one
+ * A failure leaves *damage alone, and the record incomplete. */
+int repair_snapshots(const struct host *h, struct sync_record *record, bool after_boot,
+                     json_t **damage, struct err *e) MUST_CHECK;
+void repair_build_cache(const struct host *h);
 
 /* durable.c: finds out whether the host has booted since the last check. */
 void syncs_init(struct sharing *s);

@@ -370,12 +370,21 @@ static bool release_layers(struct repair *r)
     return held;
 }
 
+void repair_build_cache(const struct host *h)
+{
+    struct err e = { 0 };
+
+    if (host_json(h, "POST", "/build/prune?all=1", NULL, &e) < 0)
+        log_warn("image.not_removed", "id=build-cache error=\"%s\"", e.message);
+    else
+        log_warn("image.damaged", "id=build-cache next=removed");
+}
+
 /* The build cache is the host's owner's and has no checksums, so it goes only if it would bring a
  * removed image's damage back. */
 static void clear_leftovers(struct repair *r)
 {
     bool held = release_layers(r);
-    struct err e = { 0 };
 
     if (!r->u->after_boot || !r->u->has_build_cache)
         return;
@@ -383,10 +392,7 @@ static void clear_leftovers(struct repair *r)
         log_warn("images.build_cache", "remedy=\"after a power cut, run docker builder prune -a\"");
         return;
     }
-    if (host_json(r->host, "POST", "/build/prune?all=1", NULL, &e) < 0)
-        log_warn("image.not_removed", "id=build-cache error=\"%s\"", e.message);
-    else
-        log_warn("image.damaged", "id=build-cache next=removed");
+    repair_build_cache(r->host);
     (void)release_layers(r); /* what stays is recorded */
 }
 
@@ -419,10 +425,7 @@ static const char *describe(struct repair *r, const struct layer *l)
     const char *start = "a power cut has damaged the image";
 
     if (json_object_size(r->damaged) > 0)
-        return arena_printf(&r->arena,
-                            "%s %s; on that host, remove all its containers (docker ps -af "
-                            "ancestor=IMAGE), then the image, and build or load it again",
-                            start, list_damaged(r));
+        return arena_printf(&r->arena, DAMAGED_IMAGE_FORMAT, list_damaged(r));
     if (l->container != NULL)
         return arena_printf(&r->arena,
                             "%s %.*s, and a container still has its files; on that host, run "

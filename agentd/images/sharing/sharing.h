@@ -60,8 +60,6 @@ struct sharing_sync *sharing_sync(struct sharing *s, sharing_done_fn *done, void
 struct sharing_sync *sharing_await_check(struct sharing *s, sharing_done_fn *done, void *ctx);
 /* No callback follows. NULL is allowed. */
 void sharing_sync_cancel(struct sharing_sync *w);
-/* Notes that the engine has written an image, for the next sharing_sync(). s may be NULL. */
-void sharing_note_write(struct sharing *s);
 /* Notes that images_set_engine() was called. */
 void sharing_note_engine(struct sharing *s);
 

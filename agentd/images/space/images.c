@@ -1,8 +1,10 @@
 /* Finds the engine's data folders, measures them at intervals, and acts on the result. */
 #include "agentd/images/space/internal.h"
 
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agentd/engine/watch.h"
 #include "agentd/session/core/plain.h"
@@ -23,6 +25,24 @@ static void add_folder(struct images *im, const char *parent, const char *below,
         im->folders[im->folder_count++] = xasprintf("%s%s%s", parent, below, name);
 }
 
+/* Engines before 27 do not name their containerd. It is their own or the system's. */
+static void find_containerd(struct images_containerd *c, const json_t *info,
+                            const char *engine_socket)
+{
+    const json_t *named = docker_json_get(info, "Containerd");
+    const char *space = docker_json_str(docker_json_get(named, "Namespaces"), "Containers");
+    CLEANUP_FREE char *copy = xstrdup(engine_socket);
+    const char *run = dirname(copy);
+
+    plain_format(c->snapshotter, sizeof(c->snapshotter), "%s", docker_json_str(info, "Driver"));
+    plain_format(c->space, sizeof(c->space), "%s", space[0] != '\0' ? space : "moby");
+    plain_format(c->socket, sizeof(c->socket), "%s", docker_json_str(named, "Address"));
+    if (access(c->socket, F_OK) < 0)
+        plain_format(c->socket, sizeof(c->socket), "%s/docker/containerd/containerd.sock", run);
+    if (access(c->socket, F_OK) < 0)
+        plain_format(c->socket, sizeof(c->socket), "%s/containerd/containerd.sock", run);
+}
+
 /* Learns the folders to watch from the engine's answer to /info. Among its paths is containerd's
  * data folder, which that answer does not name. */
 static void images_set_engine(struct agent *ag, const char *info, size_t size)
@@ -39,7 +59,9 @@ static void images_set_engine(struct agent *ag, const char *info, size_t size)
     bool containerd = type != NULL && strcmp(type, "io.containerd.snapshotter.v1") == 0;
 
     forget_folders(im);
-    im->containerd = containerd;
+    im->containerd.socket[0] = '\0';
+    if (containerd)
+        find_containerd(&im->containerd, o, ag->o.engine_socket);
     for (size_t i = 0; i < ARRAY_LEN(below); i++)
         add_folder(im, root, below[i], "");
     add_folder(im, root, "/", driver);
@@ -63,7 +85,12 @@ char *const *images_folders(const struct images *im, size_t *ret_count)
 
 bool images_in_containerd(const struct images *im)
 {
-    return im->containerd;
+    return im->containerd.socket[0] != '\0';
+}
+
+const struct images_containerd *images_containerd(const struct images *im)
+{
+    return &im->containerd;
 }
 
 static void take_result(struct images *im, enum disk_state state, const char *folder)

@@ -18,6 +18,11 @@ const char *images_engine_folder(const struct images *im);
 char *const *images_folders(const struct images *im, size_t *ret_count);
 /* Returns whether the engine uses containerd's image store. */
 bool images_in_containerd(const struct images *im);
+/* Where that store is. The socket is "" with the classic store. */
+struct images_containerd {
+    char socket[108], space[80], snapshotter[64];
+};
+const struct images_containerd *images_containerd(const struct images *im);
 /* Notes that a task is about to use an image, which the leader's last answer may not have known. */
 void images_note_task(struct images *im);
 

@@ -17,7 +17,7 @@ struct images {
     /* images.c */
     char *folders[IMAGES_FOLDERS_MAX];
     size_t folder_count;
-    bool containerd;
+    struct images_containerd containerd;
     struct measurement *measurement; /* under way */
     bool measured;                   /* at least once */
     enum disk_state state;

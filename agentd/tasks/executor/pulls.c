@@ -235,8 +235,6 @@ static void pull_finish(struct pull *p)
         log_info("image.pulled", "image=%s", p->full);
         images_note_pull(p->ex->o.images, &p->facts);
     }
-    if (p->facts.downloaded)
-        sharing_note_write(p->ex->o.sharing);
     if (p->shared)
         end_sharing(p);
     while (p->waiting != NULL) {

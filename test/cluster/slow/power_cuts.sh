@@ -5,6 +5,7 @@
 #   PROOF_SEED=1        chooses the moments and the hosts
 #   PROOF_PARTS         some of the parts at the end of this file, in their order
 #   PROOF_ROUNDS='0 4'  only these of an operation's five cuts
+# With LAB_VM_SYSTEM=debian14 LAB_IMAGE_STORE=containerd, the parts `image` and `unsynced` try containerd's image store.
 # lab: -m 3 -w 0
 # vm: yes
 # seconds: 4000
@@ -14,7 +15,7 @@ HOSTS=(m1 m2 m3)
 RANDOM=${PROOF_SEED:-1}
 work=$(mktemp -d -p /srv) # the managers' unit hides /tmp
 trap 'rm -rf "$work"' EXIT
-cuts=0
+cuts=0 images=0
 
 # draw HOST...: sets `drawn` to one of them.
 draw() { shift $((RANDOM % $#)) && drawn=$1; }
@@ -111,11 +112,20 @@ make_archive() {
     tar -C "$dir" -cf "$work/image.tar" manifest.json config.json {busybox,a,b}.tar
 }
 
+# layers_of HOST IMAGE: prints the layers' archives in their order. Each store names them differently, and may compress them.
+layers_of() {
+    local layer
+    lab docker "$1" save "$2" >"$work/saved.tar" || return
+    for layer in $(tar -xOf "$work/saved.tar" manifest.json | jq -r '.[0].Layers[]'); do
+        tar -xOf "$work/saved.tar" "$layer" | gzip -dcf || return
+    done
+}
+
 image_prepare() {
     if [ ! -d "$work/image" ]; then
-        mkdir "$work/image" && lab docker m1 save busybox | tar -xO --wildcards '*/layer.tar' >"$work/image/busybox.tar"
+        mkdir "$work/image" && layers_of m1 busybox >"$work/image/busybox.tar"
     fi
-    image=app$cuts:1
+    image=app$((++images)):1
     draw "${HOSTS[@]}" && source=$drawn
     # shellcheck disable=SC2046 # a host is one word
     draw $(others "$source") && victim=$drawn
@@ -135,13 +145,14 @@ task_reads() {
     lab exec "$source" ctl service create -q --wait-timeout 10m --name reader --mode replicated-job --restart-condition none \
         --constraint "node.hostname==$1" "$image" sh -c "cat /a /b | sha256sum | grep $sum"
 }
-# copy_is_whole HOST: the engine packs the image from the layers' files, and fails if one differs.
-copy_is_whole() (
-    set -o pipefail
-    id=sha256:$(digest <"$work/image/config.json")
-    lab docker "$1" save "$id" | tar -xO --wildcards '*/layer.tar' | tar -xiO a b | wc -c | grep -x $((6 << 20))
-)
-repairs() { for host in "$source" "$victim"; do lab logs "$host" agentd; done | grep -c "image\.damaged"; }
+# copy_is_whole HOST: reads the unpacked files and the export, which containerd's store makes from other files.
+copy_is_whole() {
+    local reference tag
+    reference=$(ctl image ls -q | grep -F "/$image@") && tag=${reference%%:*}:${reference##*:} || return
+    [ "$(layers_of "$1" "$tag" | tar -xiO a b | digest)" = "$sum" ] &&
+        lab docker "$1" run --rm --pull never --network none "$tag" sh -c "cat /a /b | sha256sum | grep $sum"
+}
+repairs() { for host in "$source" "$victim"; do lab logs "$host" agentd; done | grep -cE "image\.(damaged|unpack_again)"; }
 image_judge() {
     local host
     ctl node update --availability active "$spare" >/dev/null
@@ -287,6 +298,25 @@ part_no_flush() {
         refuses "the judge finds it broken" 'other or earlier data|FAILED +the data is whole' judge standby
 }
 
+# The cut comes between a load and the agent's sync, so the agent must repair the image from within its unit.
+part_unsynced() {
+    local reference tag
+    echo "  -- an image that is not synced"
+    cuts=$((cuts + 1))
+    image_prepare && check "the cluster has it" lab exec "$source" ctl image push "$image" || return
+    reference=$(ctl image ls -q | grep -F "/$image@") && tag=${reference%%:*}:${reference##*:} &&
+        lab docker "$source" save "$tag" >"$work/saved.tar" || return
+    ctl node update --availability active "$spare" >/dev/null
+    ! lab docker "$victim" inspect "$tag" >/dev/null 2>&1 || victim=$spare # one of the two has no copy
+    repaired=$(repairs)
+    check "the agent of $victim stops" lab stop "$victim" agentd &&
+        check "its engine loads the image" lab docker "$victim" load -q -i "$work/saved.tar" &&
+        check "its power is cut" lab kill "$victim" && check "it boots" lab start "$victim" &&
+        eventually 60 "and is back" node_is "$victim" Ready &&
+        check "a task there finds the image whole" task_reads "$victim" &&
+        check "which was repaired" test "$(repairs)" -gt "$repaired"
+}
+
 part_join() { prove join; }
 part_rotation() { prove rotation; }
 part_image() { prove image all; }
@@ -302,7 +332,7 @@ check "a service that serves a volume" ctl service create -q --no-resolve-image 
 check "the others may take it" on_m1 active
 eventually 30 "the volume gets its data" write_version || finish
 expected=$(members)
-for part in ${PROOF_PARTS:-join rotation image move standby restore no_flush}; do
+for part in ${PROOF_PARTS:-join rotation image unsynced move standby restore no_flush}; do
     declare -F "part_$part" >/dev/null || report 1 "there is a part named $part"
     "part_$part" || { report 1 "the part $part runs to its end" && finish; }
 done
