@@ -113,7 +113,7 @@ class ReturningLine(Rule):
 
 
 class EditedFile(Rule):
-    case = 'A secret or a file that travels is edited'
+    case = 'A secret or a copied file is edited'
 
     def __init__(self, *observers):
         super().__init__(*observers)
