@@ -361,12 +361,12 @@ static int dump(struct load *l, uint8_t family, struct err *e)
 
 int objects_load(struct reconcile *r, struct err *e)
 {
+    /* A kernel that was booted with ipv6.disable=1 refuses to list the rules of AF_INET6. */
     static const struct {
         uint8_t kind, family;
     } dumps[] = {
         { OBJECT_ADDRESS, AF_UNSPEC }, { OBJECT_NEIGHBOUR, AF_UNSPEC }, { OBJECT_FDB, AF_BRIDGE },
-        { OBJECT_ROUTE, AF_INET },     { OBJECT_ROUTE, AF_INET6 },      { OBJECT_RULE, AF_INET },
-        { OBJECT_RULE, AF_INET6 },
+        { OBJECT_ROUTE, AF_INET },     { OBJECT_ROUTE, AF_INET6 },      { OBJECT_RULE, AF_UNSPEC },
     };
     int rc = 0;
 
