@@ -63,11 +63,13 @@ static int family_remove(struct egress_family *f, struct err *e)
 {
     struct differences d = { .repair = true };
     int ns = f->egress->ns;
+    int rc = f->family == IP_V6 ? ipv6_forwarding(ns, e) : IPV6_FORWARDS_FOR_OTHERS;
 
     /* The table guards the host for as long as it forwards. */
-    if (f->family == IP_V6 && ipv6_forwarding(ns) == IPV6_FORWARDS_FOR_TASKS &&
-        ipv6_switch_forwarding(ns, f->state.nl, false, e) < 0)
-        return -ERR_IO;
+    if (rc == IPV6_FORWARDS_FOR_TASKS)
+        rc = ipv6_switch_forwarding(ns, f->state.nl, false, e);
+    if (rc < 0)
+        return rc;
     static_table_remove(&f->table);
     static_table_deinit(&f->table);
     forward_remove(f->table.nft, f->table.family);
@@ -118,11 +120,12 @@ bool egress_set_engine_bridges(struct egress *x, const char *const *names, size_
 static int program_table(struct egress_family *f, struct err *e)
 {
     struct egress *x = f->egress;
-    bool v6 = f->family == IP_V6, guards = v6 && ipv6_forwarding(x->ns) != IPV6_FORWARDS_FOR_OTHERS;
+    bool v6 = f->family == IP_V6;
+    int forwarding = v6 ? ipv6_forwarding(x->ns, e) : IPV6_FORWARDS_FOR_OTHERS;
     const char *from_links = v6 ? "ip6 saddr " NAMES_LINKS6 : "ip saddr 169.254.64.0/18";
     CLEANUP_BUF struct buf text = BUF_INIT(TABLE_TEXT_BYTES_MAX);
     struct links devices = { 0 };
-    int rc = links_load(&devices, f->state.nl, e);
+    int rc = forwarding < 0 ? forwarding : links_load(&devices, f->state.nl, e);
 
     if (rc == 0) {
         x->unclear_bridges = bridges_unclear(&devices);
@@ -130,7 +133,8 @@ static int program_table(struct egress_family *f, struct err *e)
             bridges_rules(&devices, x->engine_bridges, x->engine_bridge_count, &text) < 0 ||
             buf_append_str(&text, "}\n") < 0 ||
             (v6 && buf_append_str(&text, EGRESS_REFUSAL(NAMES_HOST_LINK "*")) < 0) ||
-            (guards && ipv6_write_guard(x->ns, &devices, &text) < 0))
+            (forwarding != IPV6_FORWARDS_FOR_OTHERS &&
+             ipv6_write_guard(x->ns, &devices, &text) < 0))
             rc = err_set(e, ERR_TOO_BIG, "the host has too many bridges");
     }
     links_deinit(&devices);
@@ -218,7 +222,7 @@ static int compare_v6(struct egress *x, struct differences *d, struct err *e)
 {
     int rc = compare_rules(&x->v6, d, e);
 
-    if (rc == 0 && ipv6_forwarding(x->ns) == IPV6_FORWARDS_NOT) {
+    if (rc == 0 && ipv6_forwarding(x->ns, NULL) == IPV6_FORWARDS_NOT) {
         differences_add(d, "setting", "differs", "net.ipv6.conf.all.forwarding of the host");
         if (d->repair && (rc = ipv6_switch_forwarding(x->ns, x->v6.state.nl, true, e)) == 0)
             log_warn("net.forwarding", "setting=net.ipv6.conf.all.forwarding value=2 was=0");

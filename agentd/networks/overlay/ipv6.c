@@ -18,14 +18,27 @@ static bool has(int ns, const char *device, const char *name, const char *value)
     return netns_settings(ns, &s, 1, false, &differs, NULL) == 0 && differs == 0;
 }
 
-enum ipv6_forwarding ipv6_forwarding(int ns)
+int ipv6_forwarding(int ns, struct err *e)
 {
-    if (has(ns, "all", "forwarding", "0"))
-        return IPV6_FORWARDS_NOT;
-    /* An operator who has written the same value has also changed the default. */
-    return has(ns, "all", "forwarding", FOR_TASKS) && !has(ns, "default", "forwarding", FOR_TASKS)
-               ? IPV6_FORWARDS_FOR_TASKS
-               : IPV6_FORWARDS_FOR_OTHERS;
+    /* The first setting that the host has decides. A kernel without IPv6 matches the first. */
+    static const struct {
+        struct netns_setting setting;
+        enum ipv6_forwarding means;
+    } signs[] = {
+        { { "ipv6/conf/all/forwarding", "0", true }, IPV6_FORWARDS_NOT },
+        /* An operator who has written Skep's value has also changed the default. */
+        { { "ipv6/conf/default/forwarding", FOR_TASKS, false }, IPV6_FORWARDS_FOR_OTHERS },
+        { { "ipv6/conf/all/forwarding", FOR_TASKS, false }, IPV6_FORWARDS_FOR_TASKS },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        size_t differs = 0;
+        int rc = netns_settings(ns, &signs[i].setting, 1, false, &differs, e);
+
+        if (rc < 0 || differs == 0)
+            return rc < 0 ? rc : (int)signs[i].means;
+    }
+    return IPV6_FORWARDS_FOR_OTHERS;
 }
 
 bool ipv6_is_on_link(int ns, uint32_t index)

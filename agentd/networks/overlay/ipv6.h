@@ -15,7 +15,8 @@
 
 enum ipv6_forwarding { IPV6_FORWARDS_NOT, IPV6_FORWARDS_FOR_TASKS, IPV6_FORWARDS_FOR_OTHERS };
 
-enum ipv6_forwarding ipv6_forwarding(int ns);
+/* Returns one of these values, or an error, after which the guard must stay as it is. */
+int ipv6_forwarding(int ns, struct err *e) MUST_CHECK;
 int ipv6_switch_forwarding(int ns, struct nl *nl, bool on, struct err *e) MUST_CHECK;
 /* Writes an nftables chain that drops what only Skep's switch would let the host forward. */
 int ipv6_write_guard(int ns, const struct links *devices, struct buf *text) MUST_CHECK;

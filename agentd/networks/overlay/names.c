@@ -24,6 +24,13 @@ struct names_link names_link_of(uint32_t index, uint8_t family)
     return l;
 }
 
+bool names_is_link6(const struct ip *address)
+{
+    struct ip_net links;
+
+    return ip_net_parse(NAMES_LINKS6, &links, NULL) == 0 && ip_net_has(&links, address);
+}
+
 /* Uses a digest for IPv6 addresses: no fixed 40 bits of them differ between nodes in every
  * numbering plan. The first byte differs between the two families. */
 void names_mac(const struct ip *vtep, uint8_t ret[6])

@@ -3,8 +3,11 @@
 #include "agentd/networks/overlay/net.h"
 
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include "agentd/entrance/addresses.h"
+#include "agentd/networks/overlay/net_internal.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/unit.h"
 
@@ -157,6 +160,33 @@ TEST(a_router_stays_one)
     RUN(host, FORWARDING("2"));
 }
 
+TEST(the_guard_outlasts_a_lack_of_descriptors)
+{
+    struct differences d = { .repair = true };
+    struct rlimit limit;
+    struct err e = { 0 };
+
+    nethosts_apply(&h, all);
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 3, limit.rlim_max }), 0);
+    int rc = egress_check(&h.hosts[0].net->egress, &d, &e);
+
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    ck_assert_int_lt(rc, 0);
+    RUN(host, "nft list chain ip6 skep-egress guard | grep -q drop");
+    RUN(host, "ip -6 addr | grep -q fd73");
+}
+
+TEST(the_links_are_no_addresses_of_the_host)
+{
+    struct addresses before, after;
+
+    ck_assert_int_eq(addresses_load(&h.hosts[0].net->host_nl, &before, NULL), 0);
+    nethosts_apply(&h, all);
+    ck_assert_int_eq(addresses_load(&h.hosts[0].net->host_nl, &after, NULL), 0);
+    ck_assert_uint_eq(after.count, before.count);
+}
+
 TEST(a_bridge_still_bridges)
 {
     add_private_link();
@@ -214,6 +244,9 @@ TEST(the_host_keeps_its_advertised_route)
     RUN(host, "ip link add later link eth0 up type macvlan");
     advertise("later");
     RUN(host, "ip link del later");
+    /* `sysctl --system` does this on a hardened host. */
+    RUN(host, "sysctl -qw net.ipv6.conf.all.forwarding=0");
+    eventually(host, FORWARDING("2"));
     net_clear(h.hosts[0].net);
     RUN(host, PING WORLD);
 }
