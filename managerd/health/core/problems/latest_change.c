@@ -78,7 +78,7 @@ static bool is_ruled_out(const Skep__Project *p, uint64_t number)
             (number == r->base_number ? r->repairs : r->state == SKEP__RELEASE__STATE__TAKEN_BACK));
 }
 
-const char *latest_change(const struct scan *s, const char *stack, bool advises)
+const char *latest_change(const struct scan *s, const char *stack, bool advises, int64_t began_ns)
 {
     struct arena *a = s->arena;
     const Skep__History *h = stack != NULL ? revisions_assemble(s->store, stack, a) : NULL;
@@ -96,7 +96,8 @@ const char *latest_change(const struct scan *s, const char *stack, bool advises)
 
     /* A gap in the numbers stands for scalings that are no longer kept. */
     scaled |= c.from->number + 1 != c.to->number;
-    if (advises && !c.rolls_back && !revision_holds_failure(h, c.from) &&
+    if (advises && c.to->created_at <= began_ns && !c.rolls_back &&
+        !revision_holds_failure(h, c.from) &&
         !is_ruled_out(protected_project(s->store, stack), c.from->number))
         advice = arena_printf(
             a,

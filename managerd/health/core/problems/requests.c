@@ -200,8 +200,9 @@ void find_in_requests(struct scan *s, const void *object)
                         .clues = "",
                         .began_ns = s->now_ns - (int64_t)r->failing_ms * TEXT_NS_PER_MS };
     const char *cause = r->passed_on && !alone ? find_cause(&c) : "";
-    const char *change =
-        alone ? "" : latest_change(s, revisions_stack_name(c.services[0]->spec), !c.only_faults);
+    const char *change = alone ? ""
+                               : latest_change(s, revisions_stack_name(c.services[0]->spec),
+                                               !c.only_faults, c.began_ns);
     const char *summary =
         arena_printf(s->arena, "fails %s requests to %s%s%s", r->mostly ? "most" : "some", r->route,
                      alone ? " through " : "", r->hosts);

@@ -366,7 +366,8 @@ TEST_LOOP(a_rollback_keeps_replicas_or_secrets, 0, 6)
 
 static const char *latest(void)
 {
-    return latest_change(&(struct scan){ .store = w.store, .arena = &arena }, "app", true);
+    return latest_change(&(struct scan){ .store = w.store, .arena = &arena }, "app", true,
+                         INT64_MAX);
 }
 #define LATEST_HAS(text) ck_assert_msg(strstr(latest(), text) != NULL, "%s", latest())
 
@@ -407,6 +408,18 @@ TEST(the_latest_change_is_neither_a_restart_nor_a_scaling)
                "changed cache, web; 'ctl stack rollback --to 1 app'");
     deploy(4, "cache", "replicated.replicas=4");
     LATEST_HAS("'ctl stack rollback --keep-replicas --to 1 app'");
+}
+
+TEST(no_advice_undoes_a_change_that_came_after_the_failures_began)
+{
+    const struct scan scan = { .store = w.store, .arena = &arena };
+
+    deploy(1, "web", "");
+    deploy(2, "web", IMAGE "2");
+    int64_t at_ns = revisions_of_stack(w.store, "app")->entries[1]->created_at;
+
+    ck_assert_ptr_nonnull(strstr(latest_change(&scan, "app", true, at_ns), "stack rollback"));
+    ck_assert_ptr_nonnull(strstr(latest_change(&scan, "app", true, at_ns - 1), "stack history"));
 }
 
 TEST_LOOP(no_advice_undoes_a_rollback, 0, 2)
