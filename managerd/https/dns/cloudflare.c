@@ -39,12 +39,14 @@ static const char *find_zone(struct rest *r)
         }
     }
     const char *path = arena_printf(r->arena, "/zones?name=%s&status=active", r->zone);
-    const json_t *found = json_array_get(rest_list(r, path, "result", r->zone), 0);
+    const json_t *found = rest_list(r, path, "result", r->zone);
 
-    if (found == NULL)
+    if (json_array_size(found) > 1)
+        rest_fail(r, "Cloudflare has several zones of that name; set LEXICON_CLOUDFLARE_ZONE_ID");
+    if (json_array_size(found) == 0)
         rest_fail(r, "Cloudflare shows this token no active zone of that name; check --zone, the "
                      "token's zones, and that the domain uses Cloudflare's name servers");
-    return json_member_text(found, "id");
+    return json_member_text(json_array_get(found, 0), "id");
 }
 
 static json_t *records_of(struct rest *r, const char *name)

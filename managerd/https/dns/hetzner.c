@@ -26,7 +26,7 @@ static const char *explain(struct arena *a, const json_t *answer)
 static void list(struct rest *r)
 {
     const char *zone = arena_printf(r->arena, "/zones/%s", r->zone);
-    json_t *set, *item;
+    json_t *set, *item, *about = NULL;
 
     r->path = arena_printf(r->arena, "%s/rrsets", zone);
     json_t *all =
@@ -45,9 +45,12 @@ static void list(struct rest *r)
                 r, &(struct rest_record){ type, value, (uint32_t)rest_number(set, "ttl"), item });
         }
     }
-    if (r->record_count > 0 && r->traits->ttl_seconds == 0)
-        r->traits->ttl_seconds = (uint32_t)rest_number(
-            json_object_get(rest_request(r, "GET", zone, NULL), "zone"), "ttl");
+    /* A set without a TTL has the zone's. */
+    for (size_t i = 0; about == NULL && i < r->record_count; i++) {
+        if (r->records[i]->ttl_s == 0)
+            about = json_object_get(rest_request(r, "GET", zone, NULL), "zone");
+    }
+    r->traits->ttl_seconds = MAX(r->traits->ttl_seconds, (uint32_t)rest_number(about, "ttl"));
 }
 
 /* These actions leave the set's other records and its labels alone. They may fail later. */

@@ -112,8 +112,9 @@ static void create(struct rest *r, const json_t *notes)
 
     for (size_t i = 0; !is_text && record.json == NULL && i < r->record_count; i++)
         record.json = json_object_get(notes, r->records[i]->value);
-    if (r->record_count > 0 && dns_settings_variable(d, DNS_TTL_VARIABLE) == NULL)
-        record.ttl_s = r->traits->ttl_seconds;
+    /* A longer TTL is mostly the provider's default, and would slow every later failover. */
+    if (r->traits->ttl_seconds > 0 && dns_settings_variable(d, DNS_TTL_VARIABLE) == NULL)
+        record.ttl_s = MIN(record.ttl_s, r->traits->ttl_seconds);
     record.ttl_s = MAX(record.ttl_s, r->driver->ttl_s_min);
     if (is_text && r->driver->quotes_text)
         record.value = arena_printf(r->arena, "\"%s\"", record.value);

@@ -51,8 +51,12 @@ static const char *try_addresses(struct trial *t, const char *name, const char *
         answer.error = "a second address replaces the first";
     if (answer.error == NULL && answer.traits != NULL && !answer.traits->proxied)
         t->ttl_s = MAX(t->ttl_s, answer.traits->ttl_seconds);
-    for (call.action = PROVIDER_DELETE; made > 0; (void)provider_insist(&steady, &call))
+    for (call.action = PROVIDER_DELETE; made > 0;) {
         call.value = values[--made];
+        const char *error = provider_insist(&steady, &call).error;
+
+        answer.error = answer.error != NULL ? answer.error : error;
+    }
     if (answer.error != NULL)
         return arena_printf(t->p->arena, "%s (delete %s if it is left)", answer.error, name);
     check_removed(t, &call);

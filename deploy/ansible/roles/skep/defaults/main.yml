@@ -36,7 +36,8 @@ skep_engine_package: docker.io
 skep_agent: "{{ skep_kept.agent | default(true) }}"
 # Whether managers serve Prometheus metrics on port 4781 (9323 on hosts where 0.1.0 had metrics enabled).
 skep_metrics: "{{ skep_kept.metrics | default(false) }}"
-# Whether the host gets lexicon, which managers need for `ctl dns configure`. Debian 13 has no package of it.
+# Whether the host gets lexicon, which managers need only for DNS providers other than Cloudflare,
+# Hetzner and DigitalOcean. Debian 13 has no package of it.
 skep_dns: false
 # Whether to serve the cluster's Docker API at /run/skep/docker.sock.
 skep_docker_api: "{{ skep_kept.docker_api | default(true) }}"

@@ -181,7 +181,7 @@ TEST_LOOP(bare_domains_and_wildcards_follow, 0, 2 * DIRECT + 2)
     ck_assert_str_eq(column("content"), H2);
 }
 
-TEST_LOOP(a_change_can_be_repeated_and_keeps_the_ttl, 0, DIRECT)
+TEST_LOOP(a_change_can_be_repeated_and_inherits_no_long_ttl, 0, DIRECT)
 {
     use(_i, TOKEN);
     put("zone.json", "[" RECORD(WEB, H1, "'ttl':120") "]");
@@ -190,7 +190,15 @@ TEST_LOOP(a_change_can_be_repeated_and_keeps_the_ttl, 0, DIRECT)
     add(WEB, H2);
     add(WEB, "2001:db8::1");
     add(WEB, "2001:db8::1");
-    ck_assert_str_eq(column("ttl"), "120 120 120");
+    ck_assert_str_eq(column("ttl"), _i == HETZNER ? "120 120 60" : "120 60 60");
+}
+
+TEST(a_short_ttl_is_inherited)
+{
+    use(DIGITALOCEAN, TOKEN);
+    put("zone.json", "[" RECORD(WEB, H1, "'ttl':30") "]");
+    add(WEB, H2);
+    ck_assert_str_eq(column("ttl"), "30 30");
 }
 
 TEST_LOOP(a_ttl_rises_to_the_least, 0, DIRECT)
@@ -205,6 +213,7 @@ TEST(a_set_without_a_ttl_has_the_zones)
 {
     use(HETZNER, TOKEN);
     put("zone.json", "[" RECORD(WEB, H1, "'ttl':null") "]");
+    add(WEB, "2001:db8::1");
     add(WEB, H2);
     ck_assert_uint_eq(traits->ttl_seconds, 3600);
 }
@@ -310,6 +319,18 @@ TEST_LOOP(a_delegated_zone_is_its_own, 0, 2)
     ck_assert_uint_eq(ask(PROVIDER_LIST, "lab.example.com", NULL).count, 1);
 }
 
+TEST(no_zone_is_guessed_among_two_of_one_name)
+{
+    use(CLOUDFLARE, TOKEN);
+    put("faults.json", "{'status':200,'body':'{\\'result\\':["
+                       "{\\'id\\':\\'a\\',\\'name\\':\\'example.com\\'},"
+                       "{\\'id\\':\\'b\\',\\'name\\':\\'example.com\\'}]}'}");
+    const char *said = ask(PROVIDER_CREATE, WEB, H1).error;
+
+    HAS(said, "several zones");
+    ck_assert_uint_eq(requests("POST"), 0);
+}
+
 TEST_LOOP(wrong_settings_are_refused_with_advice, 0, 5 * DIRECT)
 {
     static const char *const tokens[] = { "wr0ngT0k3n", "r3adT0k3n", TOKEN, "", "T0k3n\nX: y" };
@@ -341,6 +362,17 @@ TEST_LOOP(what_partly_works_gets_a_warning, 0, 5)
 
     HAS(said, cases[_i][1]);
     ck_assert_str_eq(column("type"), _i == 4 ? "TXT" : "");
+}
+
+TEST(the_trial_names_a_second_address_that_it_has_left)
+{
+    use(CLOUDFLARE, TOKEN);
+    put("faults.json",
+        "{'status':500,'on':'DELETE.*/aff3bbf2'}"); /* the start of that record's ID */
+    const char *said = configure();
+
+    ck_assert_str_eq(column("content"), "192.0.2.2");
+    HAS(said, "delete skep-test-word.example.com");
 }
 
 TEST(lexicon_is_tried_too)
