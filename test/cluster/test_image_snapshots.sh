@@ -70,14 +70,16 @@ begin_pull() {
         lab exec w1 sh -c "setsid docker pull $registry/$1 >/dev/null 2>&1 </dev/null &"
 }
 begin_load() {
-    lab exec w1 sh -ec 'cd /run; head -c 8M /dev/urandom >part
-        setsid sh -c "{ tar -c part | head -c 4M; sleep 600; } | docker load" >/dev/null 2>&1 </dev/null &'
+    lab exec w1 sh -ec 'cd /run; head -c 8M /dev/urandom >"$1"
+        setsid sh -c "{ tar -c $1 | head -c 4M; sleep 600; } | docker load" >/dev/null 2>&1 </dev/null &' - "$1"
 }
+has_part() { lab exec w1 sh -c "find $store/*.content/ingest -size +2M | grep . && sync -f $store"; }
 load_small() { lab exec w1 sh -ec 'cd /run; echo text >part; docker save used:1 >small; tar -rf small part; docker load <small'; }
 # lose_blob NAME: older versions of containerd do not sync the folder into which they move a blob.
 lose_blob() {
     lab exec w1 rm "$store/io.containerd.content.v1.content/$(lab docker w1 save "$1" | tar -xO manifest.json | jq -r '.[0].Layers[-1]')"
 }
+is_waiting() { ctl node inspect w1 | grep "tasks wait.*synced-layers.*containerd does not answer"; }
 is_sound() { lacks "power cut" ctl node inspect w1; }
 
 check "a cluster" lab up -m 1 -w 1 --registry || finish
@@ -145,11 +147,27 @@ check "and loads it again" copy_to_w1 lost:1
 check "it is whole" reads "$(id_on w1 lost:1)" lost
 
 echo "a cut during a load"
-check "a load begins" begin_load
-eventually 30 "and a part of it reaches the disk" lab exec w1 sh -c "find $store/*.content/ingest -size +2M | grep . && sync -f $store"
+check "a load begins" begin_load part
+eventually 30 "and a part of it reaches the disk" has_part
 check "the power is cut" cut_power keeps
 check "the check ends" reads "$(id_on w1 used:1)" used
 check "another archive with such a file name loads" load_small
+
+echo "a load that runs during the check"
+check "w1's agent stops" stop_agent
+check "and will check again" lab exec w1 rm /run/skep/layers-checked
+check "a load begins" begin_load other # the interrupted load's lease still names `part`
+eventually 30 "and has written a part" has_part
+check "the agent starts" lab start w1 agentd
+check "the check ends" reads "$(id_on w1 used:1)" used
+check "the load keeps its part" has_part
+
+echo "containerd's socket is missing after a boot"
+echo 'docker info && mv /run/containerd/containerd.sock /run/containerd/moved' >"$work/before-agent"
+check "the power is cut" cut_power keeps
+eventually 30 "the node says why tasks wait" is_waiting
+check "the socket returns" lab exec w1 mv /run/containerd/moved /run/containerd/containerd.sock
+check "the check ends" reads "$(id_on w1 used:1)" used
 
 echo "a cut during the unpacking that repairs an image"
 check "w1's agent stops" stop_agent

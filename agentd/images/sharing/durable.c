@@ -173,7 +173,10 @@ static void run(void *ctx, struct job *job)
         u.after_boot &= !sync_record_add(&record, (struct timespec){ 0 }, "containerd");
         listed = repair_snapshots(&r->host, &record, u.after_boot, &r->damage, &e) == 0;
         if (!listed && u.after_boot)
-            r->rc = err_set(&r->why, ERR_UNAVAILABLE, "tasks wait for the check of the images");
+            r->rc = err_set(
+                &r->why, ERR_UNAVAILABLE,
+                "tasks wait for the check of the images (to skip it, delete %s on that host): %s",
+                path, e.message);
     } else if (repair_images(&r->host, &u, &r->damage, &r->why) < 0 && r->checks) {
         r->rc = -ERR_UNAVAILABLE;
     }
@@ -183,7 +186,7 @@ static void run(void *ctx, struct job *job)
     bool noted = listed && write_damage(r, &e) == 0;
     bool has_trees = !listed || u.tree_count > 0 || record.new_count > u.count;
 
-    if (!noted)
+    if (!noted && r->rc == 0)
         log_warn("images.sync", "error=\"%s\"", e.message);
     for (size_t i = 0; r->rc == 0 && i < u.count; i++)
         r->rc =
@@ -266,7 +269,8 @@ bool sharing_is_sound(const struct sharing *s, const struct engine_response *r)
     return sound;
 }
 
-static void set_damage(struct sharing *s, json_t *damage)
+/* obstacle says why the check cannot end, or is NULL. */
+static void set_damage(struct sharing *s, json_t *damage, const char *obstacle)
 {
     const char *text = docker_json_str(damage, "text");
 
@@ -274,7 +278,7 @@ static void set_damage(struct sharing *s, json_t *damage)
         log_error("image.damaged", "next=kept remedy=\"%s\"", text);
     json_decref(s->damage);
     s->damage = damage;
-    description_set_fault(s->ag->description, FAULT_IMAGES, text);
+    description_set_fault(s->ag->description, FAULT_IMAGES, obstacle != NULL ? obstacle : text);
 }
 
 static void on_round(void *ctx)
@@ -283,9 +287,10 @@ static void on_round(void *ctx)
     struct sharing *s = r->s;
     CLEANUP_FREE char *mark = mark_path(s);
     bool lacks_engine = r->checks && r->rc == -ERR_UNAVAILABLE;
+    bool lacks_containerd = lacks_engine && r->host.containerd.socket[0] != '\0';
 
     s->round = NULL;
-    set_damage(s, TAKE_PTR(r->damage));
+    set_damage(s, TAKE_PTR(r->damage), lacks_containerd ? r->why.message : NULL);
     if (r->rc < 0)
         log_warn("images.sync", "error=\"%s\"", r->why.message);
     if (!lacks_engine) {
@@ -367,7 +372,7 @@ void syncs_init(struct sharing *s)
     CLEANUP_FREE char *record = xasprintf("%s/" RECORD, s->ag->o.state_dir), *mark = mark_path(s);
 
     s->unchecked = access(record, F_OK) == 0 && access(mark, F_OK) < 0;
-    set_damage(s, read_damage(s->ag->o.state_dir));
+    set_damage(s, read_damage(s->ag->o.state_dir), NULL);
 }
 
 void syncs_stop(struct sharing *s)

@@ -74,6 +74,27 @@ int host_inspect(const struct host *h, const char *image, json_t **ret, struct e
     return rc < 0 ? rc : host_json(h, "GET", path, ret, e);
 }
 
+int host_grpc_answer(const char *method, const char *headers, const struct buf *frames,
+                     struct buf *answer, struct err *e)
+{
+    const char *why = strstr(headers, "\ngrpc-message:");
+
+    why = why != NULL ? strchr(why, ':') : "";
+    if (strstr(headers, "\ngrpc-status: 0\r") == NULL)
+        return err_set(e, strstr(headers, "\ngrpc-status: 5\r") != NULL ? ERR_NOT_FOUND : ERR_IO,
+                       "containerd has refused %s%.*s", method, (int)strcspn(why, "\r"), why);
+    for (size_t at = 0, size; answer != NULL && at < frames->size; at += FRAME_BYTES + size) {
+        const uint8_t *frame = frames->data + at;
+        size_t left = frames->size - at;
+
+        size = left >= FRAME_BYTES ? bswap_32(get_u32(frame + 1)) : 0;
+        if (left < FRAME_BYTES || size > left - FRAME_BYTES || frame[0] != 0 ||
+            buf_append(answer, frame + FRAME_BYTES, size) < 0)
+            return err_set(e, ERR_PROTO, "containerd's answer to %s is malformed", method);
+    }
+    return 0;
+}
+
 int host_containerd(const struct host *h, const char *method, const ProtobufCMessage *request,
                     struct buf *answer, struct err *e)
 {
@@ -99,18 +120,7 @@ int host_containerd(const struct host *h, const char *method, const ProtobufCMes
     buf_commit(&body, FRAME_BYTES + protobuf_c_message_pack(request, frame + FRAME_BYTES));
     if (engine_client_call(&c, e) != 200)
         return err_set(e, ERR_UNAVAILABLE, "containerd does not answer at %s", c.socket);
-    const char *lines = buf_str(&headers), *why = strstr(lines, "grpc-message:");
-
-    why = why != NULL ? strchr(why, ':') : "";
-    if (strstr(lines, "grpc-status: 0\r") == NULL)
-        return err_set(e, strstr(lines, "grpc-status: 5\r") != NULL ? ERR_NOT_FOUND : ERR_IO,
-                       "containerd has refused %s%.*s", method, (int)strcspn(why, "\r"), why);
-    for (size_t at = FRAME_BYTES; answer != NULL && at <= frames.size; at += size + FRAME_BYTES) {
-        size = bswap_32(get_u32(frames.data + at - sizeof(uint32_t)));
-        if (size > frames.size - at || buf_append(answer, frames.data + at, size) < 0)
-            return err_set(e, ERR_PROTO, "containerd's answer to %s is cut short", method);
-    }
-    return 0;
+    return host_grpc_answer(method, buf_str(&headers), &frames, answer, e);
 }
 
 static int append(void *archive, const char *data, size_t size, struct err *e)

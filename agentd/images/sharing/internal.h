@@ -85,6 +85,9 @@ int host_inspect(const struct host *h, const char *image, json_t **ret, struct e
 /* Calls a method of containerd. A stream's messages are joined in answer, which may be NULL. */
 int host_containerd(const struct host *h, const char *method, const ProtobufCMessage *request,
                     struct buf *answer, struct err *e) MUST_CHECK;
+/* Reads the answer to such a call. The headers include the trailer. */
+int host_grpc_answer(const char *method, const char *headers, const struct buf *frames,
+                     struct buf *answer, struct err *e) MUST_CHECK;
 /* Loads an image without settings, of layers that the classic store has. tag may be NULL. */
 int host_load_layers(const struct host *h, const json_t *layers, const char *tag,
                      char ret_id[IMAGE_LOADED_BYTES_MAX], struct err *e) MUST_CHECK;

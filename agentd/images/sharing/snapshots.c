@@ -137,12 +137,13 @@ static bool must_go(const struct check *c, const char *snapshot)
  * with an unfinished file of the same name. The build cache must give up its snapshots itself. */
 static void clear_leases(struct check *c)
 {
-    const Containerd__Ids *leases =
-        list(c, "leases.v1.Leases/List", "", &containerd__ids__descriptor);
+    const Containerd__Leases *leases =
+        list(c, "leases.v1.Leases/List", "", &containerd__leases__descriptor);
     bool in_cache = false;
 
     for (size_t i = 0; i < leases->n_items; i++) {
         char *id = leases->items[i]->id;
+        bool interrupted = c->after_boot && time_of(leases->items[i]->created).tv_sec < c->started;
         const Containerd__Resources *has =
             list(c, "leases.v1.Leases/ListResources", id, &containerd__resources__descriptor);
 
@@ -153,7 +154,7 @@ static void clear_leases(struct check *c)
                 in_cache |= json_object_get(c->doubtful, r->id) != NULL;
             else if (fnmatch("snapshots/*", r->type, 0) == 0 && must_go(c, r->id))
                 (void)call(c, "leases.v1.Leases/DeleteResource", REQUEST(Release, release, id, r));
-            else if (c->after_boot && fnmatch("tar-*", r->id, 0) == 0)
+            else if (interrupted && fnmatch("tar-*", r->id, 0) == 0)
                 (void)call(c, "content.v1.Content/Abort", NAMED(r->id));
         }
     }

@@ -37,8 +37,9 @@ static void find_containerd(struct images_containerd *c, const json_t *info,
     plain_format(c->snapshotter, sizeof(c->snapshotter), "%s", docker_json_str(info, "Driver"));
     plain_format(c->space, sizeof(c->space), "%s", space[0] != '\0' ? space : "moby");
     plain_format(c->socket, sizeof(c->socket), "%s", docker_json_str(named, "Address"));
-    if (access(c->socket, F_OK) < 0)
-        plain_format(c->socket, sizeof(c->socket), "%s/docker/containerd/containerd.sock", run);
+    if (c->socket[0] == '/')
+        return; /* even while it is missing, since another containerd has other images */
+    plain_format(c->socket, sizeof(c->socket), "%s/docker/containerd/containerd.sock", run);
     if (access(c->socket, F_OK) < 0)
         plain_format(c->socket, sizeof(c->socket), "%s/containerd/containerd.sock", run);
 }
