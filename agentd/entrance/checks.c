@@ -8,6 +8,7 @@
 #include "agentd/entrance/probe.h"
 #include "agentd/networks/linux/dial.h"
 #include "common/clock.h"
+#include "common/model/floating_move.h"
 
 enum {
     HTTP_PORT = 80,
@@ -255,7 +256,8 @@ void entrance_checks_wake(struct entrance_checks *c)
 
 /* ---- results ---- */
 
-static void describe(const struct target *t, struct arena *a, Skep__HostCheck *check)
+static void describe(const struct entrance_checks *c, const struct target *t, struct arena *a,
+                     Skep__HostCheck *check)
 {
     const bool v6 = t->aim.address.family == IP_V6;
     char address[IP_CHARS + 1];
@@ -275,6 +277,10 @@ static void describe(const struct target *t, struct arena *a, Skep__HostCheck *c
         check->detail = arena_strdup(a, "TCP is lost in the overlay, although other packets pass");
         check->advice = arena_strdup(a, "Check its firewall, and try 'ethtool -K DEVICE "
                                         "tx-checksum-ip-generic off' on its network card");
+    } else if (ip_equal(&t->aim.address, &c->facts->floating[0].address)) {
+        check->detail = arena_printf(a, "%u/tcp does not answer" FLOATING_SILENT, t->aim.port);
+        check->advice = arena_strdup(a, "Check that the provider routes that address to this host "
+                                        "and to no other server, and check its firewall");
     } else {
         check->detail = arena_printf(a, "%u/tcp does not answer", t->aim.port);
         check->advice = arena_printf(a, "Let its firewall %s %u/tcp, also from the other hosts",
@@ -309,7 +315,7 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
         Skep__HostCheck *failure = trial_report(&t->trial, kind, t->aim.node.s, a, health);
 
         if (failure != NULL)
-            describe(t, a, failure);
+            describe(c, t, a, failure);
     }
     /* Another witness may know that such a port has passed, or is open on this host. */
     for (size_t i = 0; i < c->wanted_count; i++) {
@@ -318,7 +324,7 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
 
         if (!t->trial.fails || !is_left_out(c, t))
             continue;
-        describe(t, a, &excuse);
+        describe(c, t, a, &excuse);
         for (size_t k = 0; k < health->n_checks; k++) {
             Skep__HostCheck *x = health->checks[k];
 

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/linux/job.h"
 #include "common/mem.h"
@@ -47,10 +48,18 @@ static bool is_listed(const struct need_list *l, const struct need *need)
 
 void need_add(struct need_list *l, need_check_fn *check, const char *name, const char *purpose)
 {
-    const struct need need = { check, name, purpose };
+    const struct need need = { check, name, purpose, 0 };
 
     if (l->count < NEEDS_MAX && !is_listed(l, &need))
         l->items[l->count++] = need;
+}
+
+void need_watch(struct need_list *l, const char *path)
+{
+    struct stat st;
+
+    if (l->count > 0 && stat(path, &st) == 0)
+        l->items[l->count - 1].stamp += (uint64_t)st.st_ctim.tv_sec + (uint64_t)st.st_ctim.tv_nsec;
 }
 
 static void round_free(void *ctx)
@@ -100,7 +109,7 @@ static struct result carry_over(const struct needs_round *done, const struct nee
     for (size_t i = 0; done != NULL && i < done->count; i++) {
         const struct result *x = &done->results[i];
 
-        if (!is_same(&x->need, need))
+        if (!is_same(&x->need, need) || x->need.stamp != need->stamp)
             continue;
         if (now_ms - x->checked_ms < (x->rc < 0 ? NEEDS_RETRY_MS : NEEDS_RECHECK_MS)) {
             r = *x;
@@ -134,7 +143,7 @@ void needs_check(struct needs *n, struct loop *loop, const struct need_list *l, 
 
         r->results[i] = carry_over(n->done, need, now_ms);
         r->results[i].need = (struct need){ need->check, arena_strdup(&r->arena, need->name),
-                                            arena_strdup(&r->arena, need->purpose) };
+                                            arena_strdup(&r->arena, need->purpose), need->stamp };
         any_due |= r->results[i].is_due;
     }
     if (!any_due)

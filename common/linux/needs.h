@@ -21,6 +21,7 @@ struct need {
     need_check_fn *check;
     const char *name;
     const char *purpose; /* completes "It cannot ..." */
+    uint64_t stamp;      /* of its files; a change makes the check due */
 };
 
 struct need_list { /* zero-initialise */
@@ -30,6 +31,9 @@ struct need_list { /* zero-initialise */
 
 /* Borrows the texts. Ignores a need that is listed already, and those that find no room. */
 void need_add(struct need_list *l, need_check_fn *check, const char *name, const char *purpose);
+/* Has the last need checked again as soon as this file appears, changes or goes. The loop looks at
+ * the file, so it must be on a local disk. */
+void need_watch(struct need_list *l, const char *path);
 
 struct needs { /* zero-initialise */
     struct needs_round *done, *running;

@@ -384,7 +384,7 @@ static void judge_entrance(struct judge *j, const struct part *part)
     else if (!served)
         SAY(j, HARM_REAL, "visitors who use its address fail", "", "",
             "Unless a load balancer is in front, run 'ctl cluster update --floating-address "
-            "ADDRESS', and send them there");
+            "ADDRESS', and send them there. Rented servers also need --floating-hook");
 }
 
 /* ---- one host ---- */

@@ -86,6 +86,15 @@ static void add_dns(struct need_list *l, const struct store *s)
         need_add(l, provider_check_installed, dns_settings_of(s)->provider, "keep DNS records");
 }
 
+static void add_floating(struct need_list *l, struct arena *a, const char *hook)
+{
+    if (hook[0] == '\0')
+        return;
+    need_add(l, floating_hook_check, hook, "move the floating address");
+    need_watch(l, arena_printf(a, FLOATING_HOOK_DIR "/%s", hook));
+    need_watch(l, arena_printf(a, FLOATING_HOOK_DIR "/%s.token", hook));
+}
+
 /* A receiver that fails is a problem already, and a missing heartbeat is its monitor's alarm. */
 static void add_receivers(struct need_list *l, struct arena *a, const struct store *s)
 {
@@ -143,9 +152,7 @@ Skep__HostLacks *leader_needs_lacks(struct calls *calls, struct arena *a)
         add_backups(l, s);
         add_certificates(l, a, s);
         add_dns(l, s);
-        if (floating_settings(s)->hook[0] != '\0')
-            need_add(l, floating_hook_check, floating_settings(s)->hook,
-                     "move the floating address");
+        add_floating(l, a, floating_settings(s)->hook);
         add_credentials(l, a, calls);
         add_receivers(l, a, s);
         add_schedules(l, a, s);

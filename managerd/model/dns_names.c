@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "common/text_list.h"
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/floating.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
 #include "managerd/store/each.h"
@@ -229,7 +230,8 @@ size_t dns_targets(struct arena *a, const struct store *s, const char *lost_id,
     for (size_t i = 0; i < cluster->n_floating; i++) {
         const Skep__FloatingAddress *f = cluster->floating[i];
 
-        if (ip_parse(f->address, ips, NULL) == 0 && !floats_behind_router(s, ips))
+        if (ip_parse(f->address, ips, NULL) == 0 && !floats_behind_router(s, ips) &&
+            !floating_is_on_trial(s, f))
             add_target(&t, ips, f->arrived ? TARGET_HEALTHY : TARGET_UNSURE);
     }
     if (t.count > 0 && t.count == cluster->n_floating)

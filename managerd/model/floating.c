@@ -4,6 +4,8 @@
 
 #include "common/model/level.h"
 #include "common/model/node.h"
+#include "common/text_list.h"
+#include "managerd/model/dns_names.h"
 #include "managerd/model/visitors.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
@@ -104,6 +106,24 @@ bool floating_has_link(const struct store *s, const char *address)
         }
     }
     return false;
+}
+
+bool floating_is_on_trial(const struct store *s, const Skep__FloatingAddress *f)
+{
+    bool has_records = false;
+    struct ip ip;
+
+    if (f->arrived || floating_settings(s)->hook[0] != '\0' || dns_settings_of(s) == NULL ||
+        ip_parse(f->address, &ip, NULL) < 0 || !address_is_public(&ip) ||
+        floating_has_link(s, f->address))
+        return false;
+    EACH_OBJECT (Skep__DnsName, n, s, SKEP__KIND__KIND_DNS_NAME) {
+        if (text_list_has(n->published, n->n_published, f->address))
+            return false;
+        if (!has_records && n->n_published > 0) /* a former floating address is not worth keeping */
+            has_records = dns_address_is_of_cluster(s, n->published[0]);
+    }
+    return has_records;
 }
 
 bool floating_lacks_reports(const struct store *s, const char *address)

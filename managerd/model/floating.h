@@ -25,6 +25,9 @@ bool floating_is_own(const Skep__Node *node, const struct ip *ip, bool further);
 const Skep__Node *floating_owner(const struct store *s, const char *address);
 /* Tells whether any node has said that it is on the address's link. */
 bool floating_has_link(const struct store *s, const char *address);
+/* Tells whether the arrival would move DNS records to an address that neither a hook nor a link is
+ * known to deliver. It then waits for the tests of the holder's neighbours. */
+bool floating_is_on_trial(const struct store *s, const Skep__FloatingAddress *f);
 /* Tells whether a ready node is still checking the address. */
 bool floating_lacks_reports(const struct store *s, const char *address);
 

@@ -15,13 +15,15 @@
 enum {
     LOOK_MS = 500,
     FAULT_LOOKS = 8, /* until then, a fault may be that of the former settings */
+    HOOKLESS_LOOKS = 2 * FLOATING_TRIAL_MS / LOOK_MS,
     CONNECT_MS = 8000,
     HTTPS_PORT = 443,
 };
 
 struct arrival {
     struct ctl *c;
-    unsigned faulty_looks;
+    bool by_hook;
+    unsigned looks, faulty_looks;
 };
 
 /* Returns a TCP port on which every host should answer, or 0. IPv6 serves only routes. */
@@ -104,14 +106,15 @@ static int look_at_arrival(struct watch *w, struct context *scratch, struct err 
         fails |= is_floating_fault(list->open[i]) &&
                  list->open[i]->severity == SKEP__PROBLEM__SEVERITY__CRITICAL;
     x->faulty_looks = fails ? x->faulty_looks + 1 : 0;
-    w->done = arrived || x->faulty_looks >= FAULT_LOOKS;
+    w->done =
+        arrived || x->faulty_looks >= FAULT_LOOKS || (!x->by_hook && ++x->looks >= HOOKLESS_LOOKS);
     if (!w->done)
         return 0;
     rc = object_list(scratch, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
     for (size_t i = 0; rc == 0 && i < list->n_floating; i++) {
         const Skep__FloatingAddress *f = list->floating[i];
 
-        if (f->arrived)
+        if (f->arrived || (!x->by_hook && f->node_id[0] != '\0'))
             (void)fprintf(x->c->err, "%s. %s.\n", floating_text(a, f),
                           try_address(a, f->address, &services));
     }
@@ -125,7 +128,7 @@ static int look_at_arrival(struct watch *w, struct context *scratch, struct err 
 
 void swarm_show_floating(struct ctl *c, const Skep__FloatingSettings *settings)
 {
-    struct arrival x = { .c = c };
+    struct arrival x = { .c = c, .by_hook = settings != NULL && settings->hook[0] != '\0' };
     struct watch w = { .look = look_at_arrival,
                        .ctx = &x,
                        .pause_ms = LOOK_MS,

@@ -1,5 +1,6 @@
 #include "managerd/cluster/core/control_floating.h"
 
+#include "common/message.h"
 #include "common/model/subnet_edge.h"
 #include "common/text_list.h"
 #include "managerd/model/floating.h"
@@ -126,15 +127,19 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
 {
     const Skep__FloatingSettings *next = cluster->spec->floating;
 
-    if (next == NULL || next->hook[0] == '\0' || cluster->n_floating == 0 ||
-        strcmp(next->hook, floating_settings(env->core->store)->hook) == 0)
+    if (next == NULL || next->hook[0] == '\0' || cluster->n_floating == 0)
+        return;
+    bool same_hook = strcmp(next->hook, floating_settings(env->core->store)->hook) == 0;
+
+    if (same_hook &&
+        !message_equal(&cluster->spec->base, &store_cluster(env->core->store)->spec->base))
         return;
     cluster->floating = arena_dup(env->arena, cluster->floating,
                                   cluster->n_floating * sizeof(Skep__FloatingAddress *));
     for (size_t i = 0; i < cluster->n_floating; i++) {
         Skep__FloatingAddress *f = arena_dup(env->arena, cluster->floating[i], sizeof(*f));
 
-        f->arrived = false;
+        f->arrived &= same_hook;
         f->hook_error = (char *)"";
         cluster->floating[i] = f;
     }

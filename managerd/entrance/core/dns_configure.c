@@ -100,7 +100,13 @@ static int take_settings(struct arena *a, const Skep__DnsSettings *given, Skep__
     if (protobuf_c_message_get_packed_size(&d->base) > SETTINGS_BYTES_MAX)
         return err_set(e, ERR_TOO_BIG, "the env file may have at most %d KiB",
                        SETTINGS_BYTES_MAX >> 10);
-    return check_variables(a, d, e);
+    rc = check_variables(a, d, e);
+    if (rc < 0 && given->n_env == 0)
+        return err_set(
+            e, ERR_INVALID,
+            "the stored credentials are another provider's; give those of %s with --env-file",
+            d->provider);
+    return rc;
 }
 
 /* Only the present names are handed over, so that a later route cannot take records. */

@@ -11,10 +11,11 @@
 #include "managerd/model/floating.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
+#include "managerd/store/each.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 
-enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000 };
+enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000, TRIAL_LOOK_MS = 1000 };
 
 /* Holds what only this leader knows of an address. The next leader therefore calls the hook again,
  * which repairs a call that its predecessor did not finish. */
@@ -30,6 +31,7 @@ struct memo {
     struct id former; /* finishes its connections until finish_ms */
     uint64_t finish_ms;
     uint64_t reports_ms; /* a new address waits at most until then for the hosts' reports */
+    uint64_t trial_ms;   /* when its trial ends; 0: none runs */
 };
 
 struct floating {
@@ -97,7 +99,7 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
         /* A superseded call may still send the visitors to a holder in between. */
         if (awaits_hook && one->role == ROLE(STAND_BY))
             one->role = ROLE(KEEP);
-        if (record->arrived)
+        if (record->arrived || floating_is_on_trial(s, record))
             one->holder_id = record->node_id;
         if (one->role == ROLE(HOLD))
             one->rivals = count_rivals(s, record);
@@ -241,6 +243,33 @@ static uint64_t await_reports(struct memo *m, const struct core_env *env,
     return m->reports_ms;
 }
 
+static bool is_found_silent(const struct core_env *env)
+{
+    EACH_OBJECT (Skep__Node, node, env->store, SKEP__KIND__KIND_NODE) {
+        if (env->heartbeat == NULL || !node_is_ready(node))
+            continue;
+        const Skep__NodeHealth *h = env->heartbeat(env->dispatcher_ctx, node->id, &(uint64_t){ 0 });
+
+        for (size_t i = 0; h != NULL && i < h->n_checks; i++) {
+            if (h->checks[i]->result != SKEP__HOST_CHECK__RESULT__PASSES &&
+                strstr(h->checks[i]->detail, FLOATING_SILENT) != NULL)
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool awaits_trial(struct memo *m, const struct core_env *env,
+                         const Skep__FloatingAddress *record)
+{
+    if (!floating_is_on_trial(env->store, record) ||
+        !floating_is_on(store_node(env->store, record->node_id), record->address))
+        m->trial_ms = 0;
+    else if (m->trial_ms == 0 || is_found_silent(env))
+        m->trial_ms = env->now_ms + FLOATING_TRIAL_MS;
+    return env->now_ms < m->trial_ms;
+}
+
 static void note_arrival(struct memo *m, const struct store *s, Skep__FloatingAddress *record)
 {
     bool routed = floating_settings(s)->hook[0] == '\0';
@@ -303,8 +332,14 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     cluster.n_floating = floating_place(&a, env->store, f->has_routes, &cluster.floating);
     for (size_t i = 0; i < cluster.n_floating; i++) {
         uint64_t reports_ms = await_reports(&f->memos[i], env, cluster.floating[i]);
+        bool on_trial = awaits_trial(&f->memos[i], env, cluster.floating[i]);
 
         note_arrival(&f->memos[i], env->store, cluster.floating[i]);
+        if (on_trial) {
+            cluster.floating[i]->arrived = false;
+            f->wake_ms =
+                MIN(f->wake_ms, env->now_ms + TRIAL_LOOK_MS); /* heartbeats are no events */
+        }
         uint64_t finish_ms = time_former(&f->memos[i], cluster.floating[i], env->now_ms);
 
         f->wake_ms = MIN(f->wake_ms, reports_ms < finish_ms ? reports_ms : finish_ms);
@@ -330,6 +365,20 @@ static bool same_roles(const Skep__Cluster *a, const Skep__Cluster *b)
                                                 (const ProtobufCMessage *)b->spec->floating));
 }
 
+/* An operator's command clears the hook's error to ask for another call. */
+static void retry_cleared(struct floating *f, const Skep__Cluster *before,
+                          const Skep__Cluster *after)
+{
+    for (size_t i = 0; i < before->n_floating && i < MIN(after->n_floating, ARRAY_LEN(f->memos));
+         i++) {
+        if (f->memos[i].error[0] != '\0' && before->floating[i]->hook_error[0] != '\0' &&
+            after->floating[i]->hook_error[0] == '\0') {
+            f->memos[i].ended = false;
+            f->memos[i].retry_ms = 0;
+        }
+    }
+}
+
 static void core_on_event(void *core, const struct store_event *ev)
 {
     struct floating *f = core;
@@ -346,6 +395,7 @@ static void core_on_event(void *core, const struct store_event *ev)
         f->holders_left = FLOATING_ADDRESSES_MAX; /* they come first in a large cluster */
         f->tells_all = true;
         f->told_until = (struct id){ "" };
+        retry_cleared(f, (const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after);
     }
 }
 

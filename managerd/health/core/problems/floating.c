@@ -141,9 +141,12 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
              !floating_has_link(s->store, f->address))
         p = scan_report(
             s, PROBLEM_FLOATING_AT_RISK, summary,
-            "No host has an address in its subnet, so it may not reach %s. Give the hosts "
+            "No host has an address in its subnet, so it may not reach %s. %sGive the hosts "
             "such addresses, or run 'ctl cluster update --floating-hook NAME'",
-            f->hostname);
+            f->hostname,
+            floating_is_on_trial(s->store, f)
+                ? "The DNS records stay with the hosts until it answers the other hosts. "
+                : "");
     else if (floating_successor(s->store, f->address, "", has_routes) == NULL &&
              has_unfit_host(s, f, has_routes))
         p = scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
@@ -151,6 +154,18 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
                         reasons(s, f, has_routes));
     if (p != NULL)
         merge(s, p);
+}
+
+/* Returns the name after a space, or "". */
+static const char *leader_name(struct scan *s)
+{
+    for (size_t i = 0; i < s->facts->manager_count; i++) {
+        const Skep__Node *node = store_node(s->store, s->facts->managers[i].node_id);
+
+        if (s->facts->managers[i].self && node != NULL)
+            return arena_printf(s->arena, " %s", object_name(&node->base));
+    }
+    return "";
 }
 
 /* It judges the addresses as the leader is about to store them, so that a move is no problem. */
@@ -176,7 +191,7 @@ void find_in_floating(struct scan *s, const void *object)
         Skep__Problem *p =
             scan_report(s, PROBLEM_FLOATING_HOOK_FAILED,
                         arena_printf(s->arena, "cannot send %s to %s", f->address, f->hostname),
-                        "The leader keeps calling the hook %s, but %s",
+                        "The leader%s keeps calling the hook %s, but %s", leader_name(s),
                         floating_settings(s->store)->hook, f->hook_error);
 
         if (f->arrived) /* an earlier call has succeeded */

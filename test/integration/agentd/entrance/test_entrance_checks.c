@@ -147,6 +147,12 @@ TEST(closed_entrances_and_a_lost_route_fail_until_they_are_repaired)
     await("");
 }
 
+TEST(a_port_that_fails_only_at_the_floating_address_says_so)
+{
+    filter(4, "ip", "input", "ip daddr 192.168.77.50 drop");
+    await("m4 never: 443/tcp does not answer at the floating address\n");
+}
+
 static bool lists_only_the_gateway(void *ctx)
 {
     Skep__NodeHealth health = SKEP__NODE_HEALTH__INIT;

@@ -2,7 +2,9 @@
 
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "test/lib/unit.h"
 
@@ -147,4 +149,20 @@ TEST(the_list_and_its_text_are_bounded)
         need_add(&list, check, arena_printf(&arena, "tool %d", i), "work");
     ck_assert_uint_eq(strlen(checked()), NEEDS_TEXT_BYTES_MAX);
     ck_assert_int_eq(checks, NEEDS_MAX);
+}
+
+TEST(a_need_is_checked_again_when_its_file_goes)
+{
+    char path[] = "/tmp/skep-need-XXXXXX";
+
+    ck_assert_int_eq(close(mkstemp(path)), 0);
+    for (int look = 0; look < 4; look++) {
+        if (look == 2)
+            ck_assert_int_eq(unlink(path), 0);
+        list.count = 0;
+        need_add(&list, check, "present", "work");
+        need_watch(&list, path);
+        (void)checked();
+        ck_assert_int_eq(checks, 1 + look / 2);
+    }
 }

@@ -317,6 +317,8 @@ TEST(a_floating_address_replaces_the_hosts_when_it_has_arrived)
 {
     expect(1, WEB, ALL, "kept");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].address=203.0.113.9");
+    expect(1, WEB, ALL, "kept");
+    edit(SKEP__KIND__KIND_CLUSTER, "c", "spec.floating.hook=cloud");
     expect(1, WEB, ALL, "pending");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].arrived=true");
     expect(1, WEB, "203.0.113.9", "kept");
@@ -658,4 +660,19 @@ TEST_LOOP(wrong_settings_are_refused, 0, (int)ARRAY_LEN(wrong_settings))
 {
     ck_assert_int_eq(configure(wrong_settings[_i]), -ERR_INVALID);
     ck_assert_ptr_null(strstr(f.e.message, "hush"));
+}
+
+TEST(another_provider_needs_its_own_env_file)
+{
+    ck_assert_int_eq(configure("settings.provider=hetzner"), -ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(f.e.message, "those of hetzner with --env-file"));
+}
+
+TEST(the_hosts_keep_the_records_of_a_family_whose_address_has_not_arrived)
+{
+    expect(1, WEB, ALL, "kept");
+    edit(
+        SKEP__KIND__KIND_CLUSTER, "c",
+        "floating[0].address=203.0.113.9 floating[1].address=2001:db8::9 floating[1].arrived=true");
+    expect(1, WEB, "2001:db8::9 " ALL, "kept");
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/floating_move.h"
 #include "common/model/level.h"
 #include "managerd/entrance/core/floating.h"
 #include "managerd/model/dns_names.h"
@@ -199,6 +200,8 @@ TEST(a_new_hook_has_not_succeeded_yet)
     end_call("");
     ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
     ck_assert(store_cluster(w.store)->floating[0]->arrived);
+    ck_assert_int_eq(set(SET V4 " floating.hook=other"), 0);
+    ck_assert(!record()->arrived);
 }
 
 static Skep__LostEntrance__Fate fate_without(const char *node_id)
@@ -381,4 +384,57 @@ TEST(with_a_hook_only_the_address_of_a_node_itself_is_refused)
 {
     ck_assert_int_lt(set(SET "10.77.0.3 floating.hook=cloud"), 0);
     ck_assert_int_eq(set(SET "192.0.2.2 floating.hook=cloud"), 0);
+}
+
+TEST(a_repeated_command_calls_a_failed_hook_at_once)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(calls());
+    end_call("no");
+    ck_assert_str_eq(record()->hook_error, "no");
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(calls());
+    ck_assert_str_eq(record()->hook_error, "");
+    end_call("");
+    ck_assert(record()->arrived);
+    ck_assert(!calls());
+}
+
+static const Skep__NodeHealth *finds_silence(void *ctx, const char *node_id, uint64_t *ret_heard_ms)
+{
+    Skep__NodeHealth *health = MESSAGE_NEW(&arena, node_health);
+
+    (void)ctx;
+    *ret_heard_ms = w.now_ms;
+    spec_set_all(&health->base, &arena, "checks[0].kind=ENTRANCE checks[0].result=NEVER_PASSED");
+    health->checks[0]->detail = (char *)"443/tcp does not answer" FLOATING_SILENT;
+    return strcmp(node_id, "n2") == 0 ? health : NULL;
+}
+
+/* In run 1, the records point at the address already. */
+TEST_LOOP(a_silent_address_without_a_hook_takes_no_records, 0, 2)
+{
+    ProtobufCMessage *cluster = message_clone_arena(&arena, &store_cluster(w.store)->base);
+    Skep__DnsName *name = MESSAGE_NEW(&arena, dns_name);
+
+    spec_set_all(cluster, &arena, "dns.zones[0]=a.test");
+    spec_set_all(&name->base, &arena,
+                 arena_printf(&arena, "name=a.test published[0]=203.0.113.%d id=%s", 9 + _i,
+                              dns_name_id("a.test").s));
+    store_tx_update(w.tx, cluster, 0, 0);
+    store_tx_create(w.tx, &name->base);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    change("n3", "status.address=203.0.113.9");
+    ck_assert_int_eq(set(SET "203.0.113.10"), 0);
+    change("n1", STATUS "address=203.0.113.10");
+    world_run_ms(&w, 6000);
+    ck_assert_str_eq(told("n2")->holder_id, "n1");
+    w.heartbeat = finds_silence;
+    world_run_ms(&w, 60000);
+    world_change_leader(&w);
+    world_run_ms(&w, 60000);
+    ck_assert_int_eq(store_cluster(w.store)->floating[0]->arrived, _i);
+    w.heartbeat = NULL;
+    world_run_ms(&w, FLOATING_TRIAL_MS + 2000);
+    ck_assert(store_cluster(w.store)->floating[0]->arrived);
 }

@@ -284,6 +284,9 @@ static const struct {
                           "spec.floating.addresses[1]=fd00::9 floating[1].address=fd00::9 "
                           "floating[1].hook_error=oops" },
       "192.0.2.9 to m2, and cannot send fd00::9" },
+    { { .node = FLOAT "held=true",
+        .cluster = FLOATS "spec.floating.hook=h floating[0].hook_error=oops" },
+      "The leader m1 keeps calling" },
 };
 
 TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
