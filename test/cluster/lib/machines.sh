@@ -31,7 +31,7 @@ machines_prepare() {
     ssh-keygen -q -t ed25519 -N '' -f "$MACHINES/key" &&
         printf '%s\n' 'Host *' 'User root' "IdentityFile $MACHINES/key" 'StrictHostKeyChecking no' \
             "UserKnownHostsFile $MACHINES/known" 'LogLevel ERROR' "ConnectTimeout $MACHINE_CONNECT_S" 'ControlMaster auto' \
-            "ControlPath $MACHINES/%h" 'ControlPersist 600' >>"$MACHINES/ssh_config"
+            "ControlPath $MACHINES/%r@%h" 'ControlPersist 600' >>"$MACHINES/ssh_config"
 }
 
 # machine_declare HOST ADDRESS: lets `on` find the host.

@@ -87,9 +87,7 @@ customers_begin() {
 customers_stop() {
     rm -f "$orders/period"
     [ ${#customers[@]} -eq 0 ] || wait "${customers[@]}"
-    # Most tests would only wait for the verdict on each release. They enable the mirror's line as they need it.
-SHOP_UNPROTECTED='s/^x-skep: .*/# x-skep: {mirror: 1G}/'
-customers=()
+    customers=()
 }
 
 # These read the requests of the periods that match a pattern, or of all.

@@ -14,9 +14,11 @@ if [ ! -e /new/etc/seeded ]; then
     touch /new/etc/seeded
     sync
 fi
-ip link set lo up
-ip address add "${address:?}/24" dev eth0
-ip link set eth0 up
-ip route add default via "${gateway:?}"
+if [ ! -d /new/etc/netplan ]; then
+    ip link set lo up
+    ip address add "${address:?}/24" dev eth0
+    ip link set eth0 up
+    ip route add default via "${gateway:?}"
+fi
 umount /dev
 exec switch_root /new /usr/bin/env -i /sbin/init

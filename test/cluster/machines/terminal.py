@@ -15,7 +15,7 @@ import sys
 import termios
 import time
 
-SILENCE_SECONDS = 90
+SILENCE_SECONDS = 900 if os.environ.get("LAB_VM") else 90
 
 
 def take_terminal() -> None:
