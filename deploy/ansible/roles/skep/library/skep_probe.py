@@ -17,6 +17,7 @@ import fcntl
 import json
 import os
 import platform
+import re
 import select
 import shutil
 import socket
@@ -114,8 +115,10 @@ def firewall() -> Result:
         return {"name": "ufw"}
     if output("firewall-cmd", "--state") != "running":
         return {}
-    listing = output("firewall-cmd", "--get-default-zone") + "\n" + output("firewall-cmd", "--get-active-zones")
-    zones = [line.split()[0] for line in listing.splitlines() if line[:1].strip()]
+    active = re.findall(r"^(\S+).*\n( +interfaces:)?", output("firewall-cmd", "--get-active-zones"), re.MULTILINE)
+    # Without an interface, these two zones list the sources that the owner keeps out.
+    zones = [zone for zone, interfaces in active if interfaces or zone not in ("block", "drop")]
+    zones.append(output("firewall-cmd", "--get-default-zone"))
     return {"name": "firewalld", "zones": sorted(set(zones) - {"docker", "trusted"}),
             "has_service": os.path.exists("/etc/firewalld/services/skep.xml")}
 
