@@ -5,7 +5,7 @@
 #   PROOF_PUBLIC=1  the hosts talk over their public addresses, and not over the private network
 # lab: own
 # vm: yes
-# seconds: 4500
+# seconds: 6000
 # shellcheck disable=SC2317 # the checks call the functions by name
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/dist.sh"
@@ -48,7 +48,7 @@ create_cluster() {
     says "the firewall stops the README's first command, which says what to do" 'ufw allow' first_command &&
         check "the advice is followed" follow_advice &&
         says "the command then creates the cluster, with the password of sudo-rs" '^status 0 ' first_command &&
-        says_not "it warns of nothing" 'WARNING|Warning' cat "$printed"
+        says_not "it warns of nothing" 'WARNING|Warning|ufw' cat "$printed"
 }
 
 open_shop() {

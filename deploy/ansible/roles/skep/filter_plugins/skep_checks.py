@@ -252,7 +252,7 @@ def firewalld_commands(host: Host, peers: list[str], rules: list[str]) -> list[s
 
 
 def firewall_advice(hosts: Hosts, planned: Plan, sent: list[dict[str, str]], marks: dict[str, list[str]]) -> list[str]:
-    """Returns the commands for each host with closed ports. A new host always gets those that no probe can check."""
+    """Returns the commands for each host with closed ports. A new host also gets those that no probe can check."""
     found, unknown = [], []
     for name, host in hosts.items():
         peers = sorted({hosts[path["source"]]["ip"] for path in sent
@@ -263,7 +263,7 @@ def firewall_advice(hosts: Hosts, planned: Plan, sent: list[dict[str, str]], mar
         kind = host["firewall"].get("name")
         if not kind:
             unknown += [name] if peers else []
-        elif peers or host["new"] and host["agent"]:
+        elif peers or host["new"] and host["agent"] and not host["firewall"].get("opened"):
             commands = (ufw_commands if kind == "ufw" else firewalld_commands)(host, peers, rules)
             purpose = "To admit the cluster's traffic" if peers else "Unless you have opened it for HTTPS and mirrors"
             if kind == "firewalld":

@@ -111,8 +111,10 @@ def lock_warnings() -> list[str]:
 
 
 def firewall() -> Result:
-    if output("env", "LC_ALL=C", "LANGUAGE=C", "ufw", "status").startswith("Status: active"):
-        return {"name": "ufw"}
+    ufw = output("env", "LC_ALL=C", "LANGUAGE=C", "ufw", "status")
+    if ufw.startswith("Status: active"):
+        advised = r"^80,443/tcp +ALLOW +Anywhere", r"^7800:7899/tcp on skm\+ +ALLOW"
+        return {"name": "ufw", "opened": all(re.search(rule, ufw, re.MULTILINE) for rule in advised)}
     if output("firewall-cmd", "--state") != "running":
         return {}
     active = re.findall(r"^(\S+).*\n( +interfaces:)?", output("firewall-cmd", "--get-active-zones"), re.MULTILINE)
