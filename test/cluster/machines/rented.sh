@@ -16,6 +16,8 @@ echo ubuntu:honey | chpasswd
 
 printf '%s\n' 'defaults {' '    user_friendly_names yes' '}' >/etc/multipath.conf
 echo '{"features": {"containerd-snapshotter": true}}' | install -D -m 644 /dev/stdin /etc/docker/daemon.json
+# Under emulation, this kernel takes over half a minute to load the modules of the first networks.
+printf '%s\n' '[Service]' WatchdogSec=5min | install -D -m 644 /dev/stdin /etc/systemd/system/skep-agentd.service.d/emulated.conf
 # An emulated processor would take minutes to compile the profiles of programs that a server does not have.
 for profile in /etc/apparmor.d/*; do
     [[ -d $profile || $profile == */@(runc|busybox|unprivileged_userns) ]] || rm "$profile"

@@ -52,11 +52,12 @@ create_cluster() {
 }
 
 open_shop() {
-    check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
+    check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 30s
     check "the cluster gets a floating address" ctl cluster update --floating-address "$FLOATING"
     step_domain shop.example.com
     check "the README's second command deploys the shop" on_workstation "$(readme 2) --scale front=2" || return
     eventually 60 "its mirror has two copies" mirror_is 'two copies'
+    says_not "its networks fit the hosts' MTU" 'fragments' on_workstation 'ctl status --format json; :'
     s3_start && check "the third one sets up backups" on_workstation "$(readme 3 "s|s3:https://s3.example.com/shop|$repository|")" &&
         says "a backup" 'is complete' ctl backup run
     mkdir "$orders" && customers_start opening "$NET".{1,2,3} "$FLOATING"
