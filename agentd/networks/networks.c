@@ -187,16 +187,31 @@ static struct ip data_path(const struct networks *n, const struct identity *id)
     return address;
 }
 
+/* Returns the address of a manager. Its family is 0 if they are known only by name. */
+static struct ip any_manager(const struct identity *id)
+{
+    for (size_t i = 0; i < id->manager_count; i++) {
+        const bool is_ipv6 = id->managers[i][0] == '[';
+        const char *start = id->managers[i] + is_ipv6;
+        CLEANUP_FREE char *host = xstrndup(start, strcspn(start, is_ipv6 ? "]" : ":"));
+        struct ip ip;
+
+        if (ip_parse(host, &ip, NULL) == 0 && !ip_is_loopback(&ip))
+            return ip;
+    }
+    return (struct ip){ 0 };
+}
+
 /* Starts managing the networks of a new identity; networks_leave() removes them all. */
 static void networks_join(struct agent *ag)
 {
     const struct identity *id = link_identity(ag->link);
     struct networks *n = ag->networks;
-    const struct ip address = data_path(n, id);
+    const struct ip address = data_path(n, id), manager = any_manager(id);
 
     n->adopted = false;
     if (n->net != NULL) {
-        net_set_data_path(n->net, &address);
+        net_set_data_path(n->net, &address, &manager);
         net_set_identity(n->net, id->tls.node.s);
     }
     describe(n);

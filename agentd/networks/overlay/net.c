@@ -85,9 +85,11 @@ static int open_host(struct net *n, struct err *e)
     return rc;
 }
 
-void net_set_data_path(struct net *n, const struct ip *address)
+void net_set_data_path(struct net *n, const struct ip *address, const struct ip *manager)
 {
     n->options.data_path = n->host.data_path = *address;
+    n->manager = *manager;
+    describe_update(n, true);
 }
 
 static void open_dns(struct net *n)

@@ -48,8 +48,9 @@ void net_free(struct net *n);
 /* Removes everything that Skep made in the kernel. For a node that left its cluster. */
 void net_clear(struct net *n);
 
-/* Sets the address for VXLAN packets of networks that are made from now on. */
-void net_set_data_path(struct net *n, const struct ip *address);
+/* Sets the address for VXLAN packets of networks that are made from now on. Without one, the way to
+ * the manager tells the MTU until the node knows others. Either address may have the family 0. */
+void net_set_data_path(struct net *n, const struct ip *address, const struct ip *manager);
 /* Sets this node's id, and forgets what managers said to a node with another id. */
 void net_set_identity(struct net *n, const char *node_id);
 /* Stores the managers' answer to NETWORKS and programs the kernel before it returns. Retries

@@ -114,6 +114,12 @@ static uint32_t find_mtu(struct net *n)
     }
     if (own.address.family == 0 && self != NULL)
         (void)(ip_net_parse_host(self->address, &own, NULL) == 0);
+    /* The first networks get their MTU before any node knows another, and the default route may
+     * use another device than the cluster. */
+    if (least == 0 && own.address.family == 0 && n->manager.family != 0) {
+        least = mtu_to(n, &devices, &n->manager);
+        own.address = n->manager; /* if there is no such way, the manager is this host */
+    }
     if (least == 0)
         least = mtu_of(n, &devices, own.address.family != 0 ? &own.address : &any);
     links_deinit(&devices);

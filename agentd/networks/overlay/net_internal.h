@@ -143,6 +143,7 @@ struct net {
     struct arena described_arena;      /* one net_describe() */
     uint64_t described_ports;          /* a hash of the networks' ports that are in use */
     char address[IP_CHARS + 1];
+    struct ip manager;
     uint32_t mtu, described_mtu;
     uint64_t described_bridges;
     struct host_routes routes;

@@ -446,6 +446,19 @@ TEST(ipv6_and_mtu)
     ck_assert_int_eq(netns_sh(a->ns, "ip route get 10.10.1.6 | grep -qw 'mtu 1300'"), 0);
 }
 
+TEST_LOOP(a_node_without_networks_has_the_mtu_of_its_way_to_the_manager, 0, 2)
+{
+    const struct ip manager = { .family = IP_V4, .bytes = { 10, 200, 0, _i == 0 ? 1 : 9 } };
+    Skep__NodeNetwork d;
+
+    ck_assert_int_eq(netns_sh(h.hosts[0].ns, "ip link add private mtu 1450 up type bridge && "
+                                             "ip address add 10.200.0.1/24 dev private"),
+                     0);
+    net_set_data_path(h.hosts[0].net, &(struct ip){ 0 }, &manager);
+    net_describe(h.hosts[0].net, &d);
+    ck_assert_uint_eq(d.mtu, 1450);
+}
+
 /* VXLAN between IPv6 addresses; IPv4 inside. */
 TEST(ipv6_underlay)
 {
