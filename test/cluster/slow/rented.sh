@@ -1,6 +1,7 @@
 #!/bin/bash
 # On servers with Ubuntu's traits (lib/rented.sh), the README's commands bring up the shop with a mirror. It then goes on selling
 # through `netplan apply`, `ufw reload`, an upgrade of the engine and a power cut. Real Ubuntu does not run here.
+# Two cores are too few: there, the engines time out while the shop starts, and the steps after that have not run.
 #   DIST            a folder with the files of `make dist`; see lib/dist.sh
 #   PROOF_PUBLIC=1  the hosts talk over their public addresses, and not over the private network
 # lab: own
@@ -135,8 +136,10 @@ use_s3
 needs_dist
 rented_up
 report $? "three servers boot"
-eventually 10 "they have Ubuntu's traits" has_traits m1 && check "the workstation has the client and the shop" prepare_project &&
-    create_cluster && open_shop || finish
+eventually 10 "they have Ubuntu's traits" has_traits m1 || finish
+check "the workstation has the client and the shop" prepare_project || finish
+create_cluster || finish
+open_shop || finish
 is_whole
 goes_unnoticed netplan 'netplan apply && systemctl restart systemd-networkd systemd-resolved'
 goes_unnoticed ufw 'ufw reload'
