@@ -17,8 +17,11 @@ kind=$1 system=${2:-${LAB_VM_SYSTEM:-$own}}
 cache=${SKEP_LAB_CACHE:-/var/cache/skep-lab}/vm
 kernel=$cache/kernel-$system
 read -ra archives <<<"${LAB_VM_IMAGES:-}"
-store=${LAB_IMAGE_STORE:-overlay2}
-[ "$kind" != rented ] || store=containerd
+case $kind in
+empty) store=overlay2 ;;
+rented) store=containerd ;;
+*) store=${LAB_IMAGE_STORE:-overlay2} ;;
+esac
 
 NODE_PACKAGES=(systemd systemd-sysv dbus openssh-server iproute2 nftables procps curl docker.io rsync tzdata haproxy uacme restic
     drbd-utils e2fsprogs ca-certificates python3-minimal)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# On servers with Ubuntu's traits (lib/rented.sh), the README's commands bring up the shop with a mirror. It then goes on selling
+# Checks that on servers with Ubuntu's traits (lib/rented.sh), the README's commands bring up the shop with a mirror, which keeps selling
 # through `netplan apply`, `ufw reload`, an upgrade of the engine and a power cut. Real Ubuntu does not run here.
 # Two cores are too few: there, the engines time out while the shop starts, and the steps after that have not run.
 #   DIST            a folder with the files of `make dist`; see lib/dist.sh

@@ -133,11 +133,11 @@ void net_keep_only(struct net *n, bool (*has)(void *ctx, const char *task_id), v
                    has(ctx, fake_manager_task_id(1)) ? fake_manager_task_id(1) : "");
 }
 
-void net_set_data_path(struct net *n, const struct ip *address, const struct ip *manager)
+void net_set_data_path(struct net *n, const struct ip *address, const struct ip *leader)
 {
     (void)n;
     (void)address;
-    (void)manager;
+    (void)leader;
 }
 
 size_t net_nameservers(const struct net *n, const struct net_task *task,
