@@ -120,8 +120,9 @@ bool floating_is_on_trial(const struct store *s, const Skep__FloatingAddress *f)
     EACH_OBJECT (Skep__DnsName, n, s, SKEP__KIND__KIND_DNS_NAME) {
         if (text_list_has(n->published, n->n_published, f->address))
             return false;
-        if (!has_records && n->n_published > 0) /* a former floating address is not worth keeping */
-            has_records = dns_address_is_of_cluster(s, n->published[0]);
+        /* A former floating address is not worth keeping. */
+        for (size_t i = 0; !has_records && i < n->n_published; i++)
+            has_records = dns_address_is_of_cluster(s, n->published[i]);
     }
     return has_records;
 }

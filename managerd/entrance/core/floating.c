@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "common/model/floating_move.h"
 #include "common/model/node.h"
+#include "common/text.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
@@ -262,11 +263,14 @@ static bool is_found_silent(const struct core_env *env)
 static bool awaits_trial(struct memo *m, const struct core_env *env,
                          const Skep__FloatingAddress *record)
 {
+    /* The neighbours' findings come with their heartbeats, of which a period has five. */
+    const int64_t beat_ms = store_cluster(env->store)->spec->heartbeat_period / TEXT_NS_PER_MS / 5;
+
     if (!floating_is_on_trial(env->store, record) ||
         !floating_is_on(store_node(env->store, record->node_id), record->address))
         m->trial_ms = 0;
     else if (m->trial_ms == 0 || is_found_silent(env))
-        m->trial_ms = env->now_ms + FLOATING_TRIAL_MS;
+        m->trial_ms = env->now_ms + FLOATING_TRIAL_MS + (uint64_t)beat_ms;
     return env->now_ms < m->trial_ms;
 }
 
