@@ -417,7 +417,7 @@ TEST_LOOP(a_silent_address_without_a_hook_takes_no_records, 0, 2)
     ProtobufCMessage *cluster = message_clone_arena(&arena, &store_cluster(w.store)->base);
     Skep__DnsName *name = MESSAGE_NEW(&arena, dns_name);
 
-    spec_set_all(cluster, &arena, "dns.zones[0]=a.test spec.heartbeat_period=100000000000");
+    spec_set_all(cluster, &arena, "dns.zones[0]=a.test");
     spec_set_all(
         &name->base, &arena,
         arena_printf(&arena, "name=a.test published[0]=203.0.113.1 published[1]=203.0.113.%d id=%s",
@@ -426,7 +426,7 @@ TEST_LOOP(a_silent_address_without_a_hook_takes_no_records, 0, 2)
     store_tx_create(w.tx, &name->base);
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
     change("n3", "status.address=203.0.113.9");
-    ck_assert_int_eq(set(SET "203.0.113.10"), 0);
+    ck_assert_int_eq(set(SET "203.0.113.10 heartbeat_period=100000000000"), 0);
     change("n1", STATUS "address=203.0.113.10");
     world_run_ms(&w, 25000); /* until the next heartbeat */
     ck_assert_str_eq(told("n2")->holder_id, "n1");
