@@ -14,7 +14,7 @@
 #include <linux/rtnetlink.h>
 
 #include "agentd/networks/linux/link.h"
-#include "agentd/networks/overlay/names.h"
+#include "agentd/networks/overlay/net.h"
 
 /* The tag is the metric of the address's prefix route, which it does not have. Unlike a label, this
  * works for both families, and unlike IFA_PROTO, on kernels before 5.18. */
@@ -65,7 +65,7 @@ static void on_address(void *ctx, const struct nlmsghdr *nlh)
         return;
     if (!a.floats &&
         (ip_is_loopback(&a.net.address) || ip_is_link_local(&a.net.address) ||
-         names_is_link6(&a.net.address) || (is_v6 && (m->ifa_flags & IFA_F_TEMPORARY) != 0)))
+         net_is_link6(&a.net.address) || (is_v6 && (m->ifa_flags & IFA_F_TEMPORARY) != 0)))
         return;
     if (!a.floats && is_engine_bridge(m->ifa_index)) {
         if (all->engine_count < ADDRESSES_MAX)

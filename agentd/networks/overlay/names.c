@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agentd/networks/overlay/net.h"
 #include "common/assert.h"
 #include "common/hash.h"
 
@@ -24,7 +25,7 @@ struct names_link names_link_of(uint32_t index, uint8_t family)
     return l;
 }
 
-bool names_is_link6(const struct ip *address)
+bool net_is_link6(const struct ip *address)
 {
     struct ip_net links;
 

@@ -99,7 +99,6 @@ static inline bool names_is_link(uint32_t address)
 {
     return address >> 14 == 0xa9fe4000 >> 14;
 }
-bool names_is_link6(const struct ip *address);
 
 /* Computes the MAC address of a node's vxlan0 from its VXLAN address. */
 void names_mac(const struct ip *vtep, uint8_t ret[6]);

@@ -51,6 +51,8 @@ void net_clear(struct net *n);
 /* Sets the address for VXLAN packets of networks that are made from now on. Without one, the way to
  * the manager tells the MTU until the node knows others. Either address may have the family 0. */
 void net_set_data_path(struct net *n, const struct ip *address, const struct ip *manager);
+/* Tells whether an IPv6 address belongs to a link between the host and a network. */
+bool net_is_link6(const struct ip *address);
 /* Sets this node's id, and forgets what managers said to a node with another id. */
 void net_set_identity(struct net *n, const char *node_id);
 /* Stores the managers' answer to NETWORKS and programs the kernel before it returns. Retries
