@@ -311,8 +311,11 @@ struct dns_facts dns_facts_of(struct arena *a, const struct store *s)
     struct dns_facts f = { .arena = a, .store = s };
     size_t count = 0;
 
-    if (dns_settings_of(s) != NULL)
-        f.target_count = dns_targets(a, s, "", &f.targets);
+    if (dns_settings_of(s) == NULL)
+        return f;
+    f.target_count = dns_targets(a, s, "", &f.targets);
+    for (size_t i = 0; i < store_cluster(s)->n_floating; i++)
+        f.awaits_trial |= floating_is_on_trial(s, store_cluster(s)->floating[i]);
     for (size_t i = 0; i < f.target_count; i++) {
         if (f.targets[i].health != TARGET_LOST && count++ < WANTED_SHOWN)
             f.wanted = append(a, f.wanted, f.targets[i].address);
@@ -391,6 +394,10 @@ static struct dns_verdict judge_state(const struct dns_facts *f, const Skep__Dns
                          n->take_over ? ", unless it has records of other machines" : ""),
             VERDICT_FAULT
         };
+    if (f->awaits_trial) /* scripts take `kept` to mean that the records have moved */
+        return (struct dns_verdict){ DNS_STATUS_PENDING,
+                                     "it points at the hosts until the floating address answers",
+                                     VERDICT_FINE };
     for (size_t i = 0; i < n->n_published; i++)
         addresses = append(f->arena, addresses, n->published[i]);
     return (struct dns_verdict){ DNS_STATUS_KEPT, addresses, VERDICT_FINE };

@@ -74,6 +74,7 @@ struct dns_facts {
     struct dns_target *targets;
     size_t target_count;
     const char *wanted; /* the first few addresses that are not lost; NULL if there is none */
+    bool awaits_trial;  /* of a floating address */
 };
 struct dns_facts dns_facts_of(struct arena *a, const struct store *s);
 

@@ -317,7 +317,7 @@ TEST(a_floating_address_replaces_the_hosts_when_it_has_arrived)
 {
     expect(1, WEB, ALL, "kept");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].address=203.0.113.9");
-    expect(1, WEB, ALL, "kept");
+    expect(1, WEB, ALL, "pending");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "spec.floating.hook=cloud");
     expect(1, WEB, ALL, "pending");
     edit(SKEP__KIND__KIND_CLUSTER, "c", "floating[0].arrived=true");
@@ -674,5 +674,5 @@ TEST(the_hosts_keep_the_records_of_a_family_whose_address_has_not_arrived)
     edit(
         SKEP__KIND__KIND_CLUSTER, "c",
         "floating[0].address=203.0.113.9 floating[1].address=2001:db8::9 floating[1].arrived=true");
-    expect(1, WEB, "2001:db8::9 " ALL, "kept");
+    expect(1, WEB, "2001:db8::9 " ALL, "pending");
 }
