@@ -60,6 +60,11 @@ says "a failed download is a warning" "run there: apt install linux-modules-extr
 index
 says "so is a kernel without such a package" 'lacks DRBD 8.4.*linux-image-generic' prepare
 
+same "Docker's snap counts only without another engine" "True False" "$(python "import skep_probe as p
+p.output, p.os.path.lexists = lambda *_, **__: '', lambda path: path == '/snap/bin/docker'
+for p.shutil.which in {}.get, {'dockerd': '/usr/bin/dockerd'}.get:
+    print(p.describe('127.0.0.1', 0)['snap'])" | xargs)"
+
 command -v ufw >/dev/null || { skip "ufw is not installed" && finish; }
 cp -a /etc/ufw $work && mount --bind $work/ufw /etc/ufw || exit
 ip netns add peer && ip link add near type veth peer name far netns peer && ip link set near up && ip addr add 10.0.0.1/24 dev near

@@ -136,7 +136,7 @@ def describe(address: str, now: float) -> Result:
         "arch": output("dpkg", "--print-architecture"),
         "clock_offset": round(offset),
         "swarm": swarm not in ("", "inactive"),
-        "snap": os.path.lexists("/snap/bin/docker"),
+        "snap": os.path.lexists("/snap/bin/docker") and not shutil.which("dockerd"),
         "firewall": firewall(),
         "installed": bool(shutil.which("managerd")),
         "identity": os.path.exists("/var/lib/skep/identity/node.pem"),
