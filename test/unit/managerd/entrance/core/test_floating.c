@@ -400,6 +400,26 @@ TEST(a_repeated_command_calls_a_failed_hook_at_once)
     ck_assert(!calls());
 }
 
+TEST(only_a_repeated_command_clears_the_error_and_the_arrival_stays)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(calls());
+    end_call("");
+    ck_assert(record()->arrived);
+    world_change_leader(&w);
+    world_run_ms(&w, 200);
+    ck_assert(calls());
+    end_call("no");
+    ck_assert_str_eq(record()->hook_error, "no");
+    for (int repeated = 0; repeated < 2; repeated++) {
+        ck_assert_int_eq(set(SET V4 " floating.hook=cloud heartbeat_period=9000000000"), 0);
+        ck_assert_str_eq(record()->hook_error, repeated ? "" : "no");
+        ck_assert(record()->arrived);
+    }
+}
+
+static enum { SILENT, HAS_THE_RECORDS, NO_HOST_HAS_RECORDS, ON_A_LINK, OTHER_FAULT, TRIALS } trial;
+
 static const Skep__NodeHealth *finds_silence(void *ctx, const char *node_id, uint64_t *ret_heard_ms)
 {
     Skep__NodeHealth *health = MESSAGE_NEW(&arena, node_health);
@@ -408,33 +428,38 @@ static const Skep__NodeHealth *finds_silence(void *ctx, const char *node_id, uin
     *ret_heard_ms = w.now_ms;
     spec_set_all(&health->base, &arena, "checks[0].kind=ENTRANCE checks[0].result=NEVER_PASSED");
     health->checks[0]->detail = (char *)"443/tcp does not answer" FLOATING_SILENT;
+    if (trial == OTHER_FAULT)
+        health->checks[0]->detail = (char *)"443/tcp does not answer";
     return strcmp(node_id, "n2") == 0 ? health : NULL;
 }
 
-/* In run 1, the records point at the address already. */
-TEST_LOOP(a_silent_address_without_a_hook_takes_no_records, 0, 2)
+TEST_LOOP(a_silent_address_without_a_hook_takes_no_records, 0, TRIALS)
 {
     ProtobufCMessage *cluster = message_clone_arena(&arena, &store_cluster(w.store)->base);
     Skep__DnsName *name = MESSAGE_NEW(&arena, dns_name);
 
+    trial = (unsigned)_i;
     spec_set_all(cluster, &arena, "dns.zones[0]=a.test");
     spec_set_all(
         &name->base, &arena,
         arena_printf(&arena, "name=a.test published[0]=203.0.113.1 published[1]=203.0.113.%d id=%s",
-                     9 + _i, dns_name_id("a.test").s));
+                     trial == HAS_THE_RECORDS ? 10 : 9, dns_name_id("a.test").s));
     store_tx_update(w.tx, cluster, 0, 0);
     store_tx_create(w.tx, &name->base);
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
-    change("n3", "status.address=203.0.113.9");
+    if (trial != NO_HOST_HAS_RECORDS)
+        change("n3", "status.address=203.0.113.9");
     ck_assert_int_eq(set(SET "203.0.113.10 heartbeat_period=100000000000"), 0);
     change("n1", STATUS "address=203.0.113.10");
+    if (trial == ON_A_LINK)
+        change("n1", "description.floating.own_addresses[0]=203.0.113.2/24");
     world_run_ms(&w, 25000); /* until the next heartbeat */
     ck_assert_str_eq(told("n2")->holder_id, "n1");
     w.heartbeat = finds_silence;
     world_run_ms(&w, 60000);
     world_change_leader(&w);
     world_run_ms(&w, 60000);
-    ck_assert_int_eq(store_cluster(w.store)->floating[0]->arrived, _i);
+    ck_assert_int_eq(store_cluster(w.store)->floating[0]->arrived, trial != SILENT);
     w.heartbeat = NULL;
     world_run_ms(&w, FLOATING_TRIAL_MS + 22000);
     ck_assert(store_cluster(w.store)->floating[0]->arrived);
