@@ -21,6 +21,7 @@ install: programs
 	install -D -m 0644 deploy/sysctl/60-skep.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf
 	deploy/install_docs.sh $(B) $(DESTDIR)$(SHARE) $(EMULATOR)
 	deploy/install_playbook.sh $(DESTDIR)$(SHARE)/skep
+	install -m 0644 docs/reference/x-skep.schema.json $(DESTDIR)$(SHARE)/skep
 
 # Needs no build. The pattern of the man pages could match another program's, so their heading must name Skep.
 .PHONY: uninstall
@@ -28,7 +29,8 @@ uninstall:
 	rm -f $(addprefix "$(DESTDIR)$(BINDIR)"/,$(PROGRAMS)) "$(DESTDIR)$(PREFIX)/lib/sysctl.d/60-skep.conf" \
 	    $(addprefix "$(DESTDIR)$(UNITDIR)"/,$(UNITS) skep-api-read-only.service skep-api-tls.service) \
 	    $(addprefix "$(DESTDIR)$(SHARE)"/,bash-completion/completions/ctl zsh/site-functions/_ctl fish/vendor_completions.d/ctl.fish)
-	rm -f $(addprefix "$(DESTDIR)$(LIBEXECDIR)"/,$(notdir $(GATE) $(API) $(TAR) $(FLOATING))) "$(DESTDIR)$(SHARE)/skep/source.tar.gz"
+	rm -f $(addprefix "$(DESTDIR)$(LIBEXECDIR)"/,$(notdir $(GATE) $(API) $(TAR) $(FLOATING))) \
+	    $(addprefix "$(DESTDIR)$(SHARE)"/skep/,source.tar.gz x-skep.schema.json)
 	rm -rf $(addprefix "$(DESTDIR)$(SHARE)"/skep/ansible/,skep.yml remove.yml hosts.example.ini become_plugins callback_plugins roles/skep)
 	rmdir "$(DESTDIR)$(LIBEXECDIR)" $(addprefix "$(DESTDIR)$(SHARE)"/,skep/ansible/roles skep/ansible skep) 2>/dev/null || :
 	grep -lsZ '^\.TH .* "Skep manual"$$' "$(DESTDIR)$(SHARE)"/man/man1/ctl*.1 "$(DESTDIR)$(SHARE)"/man/man8/*d.8 | xargs -0r rm

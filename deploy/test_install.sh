@@ -32,6 +32,7 @@ check "bash completes a command" test "$(completes ctl service cr)" = create
 check "bash completes behind --host=x" test "$(completes ctl --host = x service cr)" = create
 check "bash completes behind -H m1:2377" test "$(completes ctl -H m1 : 2377 service cr)" = create
 check "bash completes --mode=g" test "$(completes ctl service create --mode = g)" = "global global-job"
+check "the schema for editors is there" test -s "$tree/usr/share/skep/x-skep.schema.json"
 check "zsh completion is there" test -s "$tree/usr/share/zsh/site-functions/_ctl"
 check "fish completion is there" test -s "$tree/usr/share/fish/vendor_completions.d/ctl.fish"
 for u in skep-managerd:managerd skep-agentd:agentd "skep-metrics@:ctl --timeout 5s metrics --http" "skep-api:ctl api" \
@@ -88,7 +89,7 @@ edited() {
 check "an upgrade keeps what was set for the one service that had all sockets" test "$(edited Sockets=skep-api.socket)" = override.conf
 prints_nothing "one from there on does not" edited Type=notify
 prints_nothing "nothing unexpected is installed" eval "find $tree/usr -type f | matches -vE \
-    '/share/skep/(source\.tar\.gz|ansible/.*\.(yml|py|ini|sh|j2))\$|/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar|floating)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
+    '/share/skep/(source\.tar\.gz|x-skep\.schema\.json|ansible/.*\.(yml|py|ini|sh|j2))\$|/bin/(managerd|agentd|ctl)\$|/libexec/skep/skep-(gate|api|tar|floating)\$|/man[18]/[a-z-]+\.[18]\$|/completions/ctl\$|/_ctl\$|/ctl\.fish\$|/skep-(managerd|agentd|metrics@|api|api-read-only|api-tls|ui|proxy)\.service\$|/skep-proxy\.path\$|/skep-(metrics|api|api-read-only|api-tls)\.socket\$|/sysctl\.d/60-skep\.conf\$'"
 echo '.TH "CTL-OTHER" "1"' >"$tree/usr/share/man/man1/ctl-other.1"
 echo m1 >"$tree/usr/share/skep/ansible/hosts.ini"
 check "uninstall beside a user's inventory" make -s uninstall DESTDIR="$tree" PREFIX=/usr

@@ -5,7 +5,8 @@
 #   test/reference.pl check [BUILD]    fails if a page is out of date (make tidy, test_reference.sh)
 #
 # Commands and configuration come from the man pages that the programs in BUILD print, and are skipped without BUILD.
-# Compose keys come from the loader's tables.
+# Compose keys come from the loader's tables. The page and the JSON schema of x-skep come from extension_keys.txt, and both
+# modes fail if that differs from the loader.
 # Metrics come from the calls that export them. Log events and their levels come from the log_*() calls, and their
 # meanings from the nearest log_events.txt above each source file. Both modes fail if a logged event has no row in
 # that table, or if a row names an event that is never logged.
@@ -14,6 +15,7 @@ use warnings;
 use File::Basename qw(dirname);
 use File::Find qw(find);
 use File::Temp qw(tempdir);
+use JSON::PP;
 
 my $TABLE = 'log_events.txt';
 my @LEVELS = qw(error warn info debug);
@@ -201,17 +203,10 @@ sub key_rows {
     return array_in($KEYS, $name) =~ /\b(?:KEY|SERVICE)\("(\w+)",(.*?)(?=\b(?:KEY\(|SERVICE\(|END\b))/gs;
 }
 
-# Returns the option of each key of x-skep. One macro makes the rows of both updates and rollbacks.
-sub extension_options {
-    my $rows = read_source('ctl/model/service_fields.c');
-    return map { $rows =~ s/\bwhat "/"$_/gr =~ /\.x_skep = "(\w+)",.*?OPTION\("([\w-]+)"/gs } qw(update rollback);
-}
-
 sub compose_keys_page {
     my %macros = read_source($KEYS) =~ /^#define (\w+) ($STRING)/gm;
     my %service = key_rows('service_rows');
     my %refused = map { $service{$_} =~ /NO_CLUSTER\(($STRING|\w+)\)/ ? ($_ => $1) : () } keys %service;
-    my %extensions = extension_options();
     my @places = (
         [ 'a service', 'service_rows' ], [ '`build`', 'build_rows' ], [ '`deploy`', 'deploy_rows' ],
         [ 'a network', 'network_rows' ], [ 'a volume', 'top_volume_rows' ], [ 'a secret', 'secret_rows' ],
@@ -231,13 +226,10 @@ sub compose_keys_page {
     my %keys_of;
     push @{ $keys_of{ cell(substr $macros{ $refused{$_} } // $refused{$_}, 1, -1) } }, $_ for sort keys %refused;
     my @refusals = sort { $a->[0] cmp $b->[0] } map { [ quoted(@{ $keys_of{$_} }), $_ ] } keys %keys_of;
-    my @settings = map {
-        "`$_`" . (tr/_/-/r eq $extensions{$_} ? '' : ' (' . (/s$/ ? 'a list of ' : '') . "`--$extensions{$_}`)")
-    } sort keys %extensions;
     return <<"END";
 # Compose keys
 `ctl compose` reads these keys. Some [mean more on a cluster](compose.md#what-keys-mean-on-a-cluster), and some of their
-[values are refused](compose.md#what-is-refused).
+[values are refused](compose.md#what-is-refused). Skep's own settings stand under [`x-skep`](x-skep.md).
 
 ${\ table([qw(In Keys)], @places)}
 ## Refused keys
@@ -246,12 +238,152 @@ ${\ table([qw(Key Message)], @refusals)}
 `ctl stack` reads the keys of a service as follows.
 
 ${\ table([qw(Treatment Keys)], @in_stacks)}
-## x-skep
-Under `x-skep` in a service, these keys set the option of `ctl service create` with the same name:
-${\ join ', ', @settings}.
+END
+}
 
-`ctl compose up` refuses an unknown key, and `ctl stack deploy` warns of it, or refuses it beside `https`. A volume has [its own keys](volumes.md#claims-and-policies).
-The top of a file takes [`mirror`](volumes.md#mirrors) and [`protect`](../concepts/protected-projects.md), and a mount [`sync`](volumes.md#synchronous-writes). Anywhere else `x-skep` has no effect, and gets a warning.
+# ---- x-skep ----
+
+my $SETTINGS = 'ctl/composefile/extension_keys.txt';
+
+# An editor sees a variable before it is replaced, and so accepts it in a value of any type.
+sub text_like {
+    my ($pattern, $expected, @types) = @_;
+    return { type => [ @types, 'string' ], pattern => "^($pattern)\$|\\\$[{A-Za-z_]", patternErrorMessage => "Expected $expected." };
+}
+
+sub any_case {
+    return $_[0] =~ s/([a-z])/[$1\U$1]/gr;
+}
+
+# An editor would show an enum as the only allowed values.
+my $ZERO = { const => 0 };
+my %TYPES = (
+    boolean => text_like(any_case('true|false|yes|no|on|off'), 'true or false', 'boolean'),
+    integer => { %{ text_like('[0-9]+', 'a whole number', 'integer') }, minimum => 0 },
+    duration => { anyOf => [ text_like('0|([0-9.]+(ns|us|ms|s|m|h))+', 'a duration, such as 30s or 1h30m'), $ZERO ] },
+    size => { anyOf => [
+        text_like('0|[0-9]{8,}|[0-9.]+ *[bBkKmMgGtT]i?[bB]?|' . any_case('false|no|off'), 'a size, such as 20G, or false'),
+        { const => JSON::PP::false }, $ZERO, { type => 'integer', minimum => 64 << 20 },
+    ] },
+    string => { type => [qw(string integer)] },
+    secret => { type => 'string' },
+    list => { type => [qw(string array null)], items => { type => 'string' } },
+);
+
+# Returns the keys that the loader reads, by "PLACE KEY". Those of a service have their option and the types that fit it.
+sub loader_settings {
+    my %types = (BOOL => ['boolean'], U64 => ['integer'], DURATION => ['duration'], STRING => [qw(string size)]);
+    my $rows = read_source('ctl/model/service_fields.c');
+    my %keys;
+    # One macro makes the rows of both updates and rollbacks.
+    for (map { split /\bFIELD\(/, $rows =~ s/\bwhat "/"$_/gr } qw(update rollback)) {
+        my ($key) = /\.x_skep = "(\w+)"/ or next;
+        my ($option, $kind) = /OPTION\("([\w-]+)",\s*(?:FLAG_(\w+))?/;
+        $keys{"service $key"} = { option => $option, types => !$kind ? ['list'] : /\.choices = "\@?([^"]+)"/ ? [$1] : $types{$kind} };
+    }
+    my $code = join '', map { read_source($_) } glob 'ctl/{compose,composefile,stack}/*.c';
+    my ($volume) = read_source('ctl/composefile/extension.c') =~ /^static int check_volume\((.*?)\n\}/ms;
+    $keys{"project $_"} = {} for $code =~ /\b(?:file|root|model),\s*"x-skep"\),\s*"(\w+)"/g;
+    $keys{"volume $_"} = {} for $volume =~ /->key,\s*"(\w+)"/g;
+    $keys{"mount $_"} = {} for read_source('ctl/composefile/spec_mount.c') =~ /"x-skep"\),\s*"(\w+)"/g;
+    return %keys;
+}
+
+# Returns the sections of the table, after comparing it with the loader.
+sub settings_sections {
+    my %loader = loader_settings();
+    my @sections;
+    for (grep { !/^(#|$)/ } split /\n(?! )/, read_file($SETTINGS)) {
+        if (/^\[(\w+)\] (.+)$/) {
+            push @sections, { place => $1, title => $2 };
+            next;
+        }
+        my %row;
+        (@row{qw(key example type default page meaning)} = /^(\w+): (.+) ; (\S+) ; (.+) ; (\S+)\n +(.+\.)$/)
+            or die "$SETTINGS: expected 'KEY: EXAMPLE ; TYPE ; DEFAULT ; PAGE' and a sentence below it: $_\n";
+        my $name = "$sections[-1]{place} $row{key}";
+        my $read = delete $loader{$name};
+        push @problems, "$SETTINGS: '$name' stands twice, or $0 does not find it in the loader" unless $read;
+        push @problems, "$SETTINGS: '$name' has the unknown type $row{type}" unless $TYPES{ $row{type} } || $row{type} =~ /\|/;
+        push @problems, "$SETTINGS: the loader gives '$name' the type $read->{types}[0]"
+            if $read->{types} && !grep { $_ eq $row{type} } @{ $read->{types} };
+        push @{ $sections[-1]{rows} }, { %row, option => $read->{option} };
+    }
+    push @problems, "$SETTINGS: add a row for '$_'" for sort keys %loader;
+    return @sections;
+}
+
+# The schema says nothing of Compose's own keys, so that an editor can use it beside Compose's schema.
+sub settings_schema {
+    my %places;
+    for my $section (@_) {
+        my $place = $places{ $section->{place} } //= { type => [qw(object null)], additionalProperties => JSON::PP::false };
+        for (@{ $section->{rows} }) {
+            my @words = split /\|/, $_->{type};
+            my $type = $TYPES{ $_->{type} } // { %{ text_like($_->{type}, 'one of ' . join ', ', @words) }, examples => \@words };
+            my $help = "$_->{meaning}\n\nDefault: $_->{default}\n\nExample: $_->{key}: $_->{example}";
+            $place->{properties}{ $_->{key} } = { %$type, description => $help =~ tr/`//dr };
+        }
+    }
+    my $in = sub { my $place = shift; return { properties => { 'x-skep' => { '$ref' => "#/definitions/$place" }, @_ } } };
+    my $file = $in->('project',
+        services => { additionalProperties => $in->('service', volumes => { items => $in->('mount') }) },
+        volumes => { additionalProperties => $in->('volume') });
+    return JSON::PP->new->canonical->indent->indent_length(2)->space_after->encode({
+        '$schema' => 'http://json-schema.org/draft-07/schema#', '$comment' => 'Generated by `make reference`. Do not edit.',
+        title => 'x-skep', definitions => \%places, %$file,
+    });
+}
+
+sub setting_row {
+    my ($row) = @_;
+    my ($key, $type, $option) = @$row{qw(key type option)};
+    my $other = $option && $option ne $key =~ tr/_/-/r ? " Its option is `--$option`." : '';
+    return [ "[`$key`]($row->{page})", $TYPES{$type} ? $type : quoted(split /\|/, $type), $row->{default}, "`$row->{example}`",
+        $row->{meaning} . $other ];
+}
+
+sub settings_page {
+    my @head = qw(Key Type Default Example Meaning);
+    return <<'END' . join '', map { "\n## $_->{title}\n" . table(\@head, map { setting_row($_) } @{ $_->{rows} }) } @_;
+# x-skep
+Skep's own settings stand under `x-skep`, which Docker ignores. [Your editor can complete and check them](compose.md#editors).
+
+```yaml
+x-skep: {protect: true, mirror: 20G}    # at the top of the file
+services:
+  web:
+    image: shop
+    x-skep:                             # in a service
+      https: shop.example.com:8000
+      ready_http: 8000/healthz
+      update_canary: ${CANARIES:-0}
+    volumes:
+      - thumbnails:/thumbnails
+      - type: bind
+        source: ./uploads
+        target: /uploads
+        x-skep: {sync: true}            # in a mount
+volumes:
+  thumbnails:
+    x-skep: {backup: "off"}             # in a top-level volume
+```
+
+A service's key sets the option of `ctl service create` with the same name, unless its row names another: `ready_http` is `--ready-http`.
+Any value can come from a variable.
+
+| Type | Values |
+|---|---|
+| list | One string, or a list of strings. |
+| duration | Numbers with the units `ms`, `s`, `m` or `h`, such as `30s` or `1h30m`. |
+| size | `64M` to `16T`, or `false` for no mirror. |
+| secret | A key of the file's top-level `secrets`. The service need not mount it. |
+
+**Unknown keys** are refused in a service and in a volume that is mounted. `ctl stack deploy` only warns of one in a service without `https`.
+At the top of a file and in a mount they get a warning, and so does an `x-skep` in any other place.
+
+**With several files**, a later `x-skep` replaces an earlier one. Only `mirror`, `protect` and the keys of HTTPS stay, unless the later one sets or `!reset`s them.
+Each key that is dropped gets a warning, except with `x-skep: !override`.
 END
 }
 
@@ -290,7 +422,8 @@ sub metrics_list {
     return $list;
 }
 
-my %pages = ('compose-keys' => compose_keys_page());
+my @settings = settings_sections();
+my %pages = ('compose-keys' => compose_keys_page(), 'x-skep' => settings_page(@settings));
 @pages{qw(commands configuration)} = (commands_page($build), configuration_page($build)) if defined $build;
 $pages{metrics} = <<"END";
 # Metrics
@@ -329,9 +462,10 @@ After an `error`, an operator must act. With `warn`, something is degraded, and 
 the level `info`, and single steps appear only with `--log-level debug`.
 END
 
-for my $name (@problems ? () : sort keys %pages) {
-    my $path = "docs/reference/$name.md";
-    my $page = "<!-- Generated by `make reference`. Do not edit. -->\n" . $pages{$name} =~ s/\n+\z/\n/r;
+my %files = ('x-skep.schema.json' => settings_schema(@settings));
+$files{"$_.md"} = "<!-- Generated by `make reference`. Do not edit. -->\n" . $pages{$_} =~ s/\n+\z/\n/r for keys %pages;
+for my $name (@problems ? () : sort keys %files) {
+    my ($path, $page) = ("docs/reference/$name", $files{$name});
     if ($mode eq 'write') {
         open my $out, '>', $path or die "$path: $!\n";
         print {$out} $page;

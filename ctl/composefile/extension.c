@@ -74,7 +74,7 @@ const char *extension_unknown(struct arena *a, const char *key)
     if (alike.best != NULL)
         return arena_printf(a, "unknown key \"%.60s\"; did you mean \"%s\"?", key, alike.best);
     return arena_printf(
-        a, "unknown key \"%.60s\"; docs/reference/compose-keys.md lists the keys of x-skep", key);
+        a, "unknown key \"%.60s\"; docs/reference/x-skep.md lists the keys of x-skep", key);
 }
 
 /* Release 0.2.0 ignores x-skep like every extension, and its files must still deploy. */

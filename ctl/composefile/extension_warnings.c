@@ -112,6 +112,15 @@ static void check_settings(struct compose *c, const struct value *settings, cons
     }
 }
 
+static void check_protect(struct compose *c, const struct member *m)
+{
+    const char *text = compose_bool(m->value->text);
+
+    if (strchr(text, '$') == NULL && strcmp(text, "true") != 0 && strcmp(text, "false") != 0)
+        compose_warn(c, m,
+                     "x-skep.protect: a deployment will refuse this value; write true or false");
+}
+
 static bool is_like_mirror(const char *key)
 {
     struct alike alike = { .typed = key, .size = strlen(key) };
@@ -133,8 +142,8 @@ static bool check_top(struct compose *c, const struct member *m)
         const struct member *setting = &m->value->members[i];
 
         if (strcmp(m->key, "x-skep") == 0 && strcmp(setting->key, "protect") == 0)
-            continue;
-        if (strcmp(m->key, "x-skep") != 0 || strcmp(setting->key, "mirror") != 0)
+            check_protect(c, setting);
+        else if (strcmp(m->key, "x-skep") != 0 || strcmp(setting->key, "mirror") != 0)
             compose_warn(c, setting, "%s.%s has no effect%s; " TOP_ADVICE,
                          terminal_line(c->arena, m->key), terminal_line(c->arena, setting->key),
                          !works && is_like_mirror(setting->key) ? ", so it mirrors NO DATA" : "");

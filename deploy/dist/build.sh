@@ -88,7 +88,7 @@ build_for() (
 pack_client() {
     local client=$stage/$1/skep-$version
     dpkg-deb --fsys-tarfile "$out/skep_$version+linux_$1.deb" |
-        tar -x -C "$client" --strip-components=2 ./usr/share/{skep/ansible,man/man1,bash-completion,zsh,fish}
+        tar -x -C "$client" --strip-components=2 ./usr/share/{skep/ansible,skep/x-skep.schema.json,man/man1,bash-completion,zsh,fish}
     install -D -m 0644 -t "$client/share/skep/packages" "$out"/*.deb
     pack "$stage/$1" "skep-$version" | gzip -n >"$out/skep-client_${version}_linux_$1.tar.gz"
 }
