@@ -33,7 +33,7 @@
         X(compose_stats) X(compose_events) X(compose_port) X(compose_forward) X(compose_push) X(compose_images) X(compose_volumes) \
         X(compose_ls) X(compose_version) X(compose_attach) X(compose_bridge) X(compose_commit) X(compose_export) \
         X(compose_pause) X(compose_publish) X(compose_unpause) X(compose_watch) \
-    X(task_inspect) \
+    X(task_ls) X(task_inspect) \
     X(cp) X(exec) X(run) X(stats) X(top) \
     X(notify_add) X(notify_ls) X(notify_rm) X(notify_test) \
     X(registry_login) X(registry_logout) X(registry_ls) \

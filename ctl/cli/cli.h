@@ -62,7 +62,8 @@ struct cmd {
     const struct flag *flags; /* this and `args` are never NULL in cmd_table() */
     const char *args;         /* "IMAGE [COMMAND] [ARG...]" */
     const char *summary;      /* one line for help */
-    const char *details;      /* more paragraphs for the man page, or NULL */
+    const char *details;      /* more paragraphs for help and the man page, or NULL */
+    const char *examples;     /* lines for a shell, from EXAMPLE() in ctl/cmd/options.h, or NULL */
     const char *complete;     /* what an argument is: "service", "node", "task", "token", or NULL */
     bool hidden;
     bool own_dry_run; /* `run` implements --dry-run itself */

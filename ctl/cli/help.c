@@ -5,7 +5,7 @@
 #include "ctl/cli/cli.h"
 #include "ctl/cli/service_help.h"
 
-enum { COLUMNS_DEFAULT = 80, SECTION_ENTRIES_MAX = 12 };
+enum { COLUMNS_DEFAULT = 80, PROSE_COLUMNS_MAX = 100, SECTION_ENTRIES_MAX = 12 };
 
 /* An entry names a command or a group. Every group and every command of one word needs one, which a
  * unit test checks. The help of a group lists its commands that have an entry under the same title.
@@ -48,13 +48,49 @@ static bool in_group(const struct cmd *cmd, const char *group)
     return strncmp(cmd->name, group, size) == 0 && cmd->name[size] == ' ';
 }
 
+/* Returns the size of the first word with the options that follow it. They stay in one line,
+ * because a script could take a line that begins with a dash for an option of this command. */
+static size_t unbroken_size(const char *text)
+{
+    size_t size = strcspn(text, " \n");
+
+    while (text[size] == ' ' && text[size + 1] == '-')
+        size += 1 + strcspn(text + size + 1, " \n");
+    return size;
+}
+
+static void print_details(FILE *out, const char *text, size_t width)
+{
+    (void)fputc('\n', out);
+    while (*text != '\0') {
+        size_t size = unbroken_size(text);
+
+        while (text[size] == ' ' && size + 1 + unbroken_size(text + size + 1) <= width)
+            size += 1 + unbroken_size(text + size + 1);
+        (void)fprintf(out, "%.*s\n", (int)size, text);
+        text += text[size] != '\0' ? size + 1 : size;
+    }
+}
+
+/* Leaves long lines whole, so that they can be pasted. */
+static void print_examples(FILE *out, const char *text)
+{
+    (void)fputs("\nExamples:\n", out);
+    for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1)
+        (void)fprintf(out, "  %.*s\n", (int)(end - text), text);
+}
+
 void cmd_print_help(struct ctl *c, FILE *out, const struct cmd *cmd)
 {
     (void)fprintf(out, "Usage:  ctl %s%s%s%s\n\n%s\n", cmd->name,
                   cmd->flags->name != NULL ? " [OPTIONS]" : "", cmd->args[0] != '\0' ? " " : "",
                   cmd->args, cmd->summary);
+    if (cmd->details != NULL)
+        print_details(out, cmd->details, MIN(help_columns(c), (size_t)PROSE_COLUMNS_MAX));
     if (cmd->alias != NULL)
         (void)fprintf(out, "\nAliases:\n  ctl %s, ctl %s\n", cmd->name, cmd->alias);
+    if (cmd->examples != NULL)
+        print_examples(out, cmd->examples);
     if (!service_help_print(out, cmd->flags, help_columns(c)))
         flags_print_options(out, "Options", cmd->flags, help_columns(c));
     if (cmd_group_flags(cmd->name) != NULL)

@@ -90,8 +90,25 @@ static int main_page(struct ctl *c)
     return out != NULL ? close_page(c, out) : CMD_EXIT_FAILED;
 }
 
+/* The caller frees the result. */
+static char *examples_section(const char *examples)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+
+    ASSERT(out != NULL);
+    /* Without .tr, groff may print a curly quote, which a shell does not take for one. */
+    (void)fputs(".SH EXAMPLES\n.tr '\\(aq\n.nf\n", out);
+    flags_print_roff(out, examples);
+    (void)fputs(".fi\n", out);
+    ASSERT(fclose(out) == 0);
+    return text;
+}
+
 static int cmd_page(struct ctl *c, const struct cmd *cmd)
 {
+    CLEANUP_FREE char *examples = cmd->examples != NULL ? examples_section(cmd->examples) : NULL;
     char *name = arena_printf(&c->arena, "ctl-%s", cmd->name);
     struct flags_man m = {
         .name = name,
@@ -105,6 +122,7 @@ static int cmd_page(struct ctl *c, const struct cmd *cmd)
                          cmd->details != NULL ? cmd->details : ""),
         .table = cmd->flags,
         .global = cmd_group_flags(cmd->name),
+        .extra = examples,
         .see_also = "ctl(1)",
     };
     FILE *out;

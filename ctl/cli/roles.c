@@ -15,7 +15,7 @@ static const struct {
     const char *hidden;
 } reads[] = {
     { ",service ls,stack ls,compose ls,node ps,stats,events,route ls,route logs,image ls,volume ls,network ls,secret ls,"
-      "config ls,network prune,secret versions,config versions,", false, OTHER_STACKS },
+      "config ls,task ls,network prune,secret versions,config versions,", false, OTHER_STACKS },
     { ",inspect,network inspect,secret inspect,config inspect,", false, "more than the names of objects outside its stacks" },
     { ",status,why,service why,task why,", false, "other stacks, backups, or the problems of nodes and of the cluster" },
     { ",status,", true, "backups" },

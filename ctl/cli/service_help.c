@@ -49,15 +49,9 @@ static void print_topic(FILE *out, const struct flag *table, size_t topic, bool 
 bool service_help_print(FILE *out, const struct flag *table, size_t width)
 {
     bool printed[FLAGS_PER_TABLE_MAX] = { false };
-    const char *example;
 
-    if (table == service_create_flags)
-        example = "ctl service create --name web --replicas 3 --publish 8080:80 nginx";
-    else if (table == service_update_flags)
-        example = "ctl service update --image nginx:1.27 --env-add COLOR=blue web";
-    else
+    if (table != service_create_flags && table != service_update_flags)
         return false;
-    (void)fprintf(out, "\nExample:\n  %s\n", example);
     for (size_t i = 0; i < ARRAY_LEN(topics); i++)
         print_topic(out, table, i, printed, width);
     return true;

@@ -25,6 +25,8 @@ bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
 bool user_confirms(struct ctl *c, const char *warning);
 /* Prints tasks as `service ps` and `node ps` do. Returns the exit status. */
 int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects *services);
+/* Fetches the tasks that pass f, of any service, and prints them likewise. */
+int tasks_print_matching(struct ctl *c, Skep__ObjectFilter *f);
 /* "*:8080->80/tcp, *:90-92->90-92/tcp": published ports of one mode, as docker folds them. Pure. */
 const char *ports_text(struct arena *a, size_t count, Skep__PortConfig *const *ports,
                        Skep__PublishMode mode);

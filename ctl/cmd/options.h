@@ -10,6 +10,8 @@
 /* clang-format off */
 #define ARGS(min, max, usage) .args_min = (min), .args_max = (max), .args = (usage)
 #define OPTIONS(...) .flags = (const struct flag[]){ __VA_ARGS__, END }
+/* Several may follow one another. test_ctl_help parses each command. */
+#define EXAMPLE(purpose, command) "# " purpose "\n" command "\n"
 
 #define STR(name, letter, value, dflt, help, choices) { name, letter, FLAG_STRING, value, dflt, help, choices, false }
 #define LIST(name, letter, value, help, choices) { name, letter, FLAG_LIST, value, NULL, help, choices, false }
@@ -92,7 +94,7 @@
 #define FLAG_WAIT_TIMEOUT SECONDS("wait-timeout", 0, "Stop waiting for the services after this time, and exit with 1")
 #define FLAG_BUILD BOOL("build", 0, "Build images even if the cluster has them")
 #define FLAG_SEND LIST("send", 0, "path", "Replace the stored data of this relative folder or file by the local content; the former data stays until 'ctl volume prune'", NULL)
-#define FLAG_NODE STR("node", 0, NULL, NULL, "Node for the project's writable folders (default: this host)", "@node")
+#define FLAG_NODE STR("node", 0, NULL, NULL, "Node for the project's writable folders (default: where they are; new ones stay on this host, or go into volumes if it is not a node or they have a mirror)", "@node")
 #define FLAG_PULL                                                                                  \
     STR("pull", 0, NULL, "policy", "When to look for a newer image (\"always\", \"missing\", \"never\", or the file's \"policy\")", \
         "always|missing|never|policy")

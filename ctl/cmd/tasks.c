@@ -1,4 +1,4 @@
-/* Prints the task tables of `service ps` and `node ps`. */
+/* Prints the task tables of `service ps`, `node ps` and `task ls`. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -323,4 +323,14 @@ int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects
     return rc;
 }
 
-/* ---- filters ---- */
+int tasks_print_matching(struct ctl *c, Skep__ObjectFilter *f)
+{
+    struct objects services = { 0 };
+    struct objects tasks = { 0 };
+    struct err e = { 0 };
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, f, &tasks, &e);
+
+    if (rc == 0)
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : tasks_print(c, &tasks, &services);
+}

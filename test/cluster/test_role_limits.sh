@@ -93,7 +93,7 @@ as dev stack rm bank
 refuses "a rollback of another stack" "may not see" as dev stack rollback bank
 same "each attempt on the other stack has a record" $'service update bank_db bank 1\nservice remove bank bank 1\nstack rollback stack/bank bank 1' "$(refusals dev | grep bank)"
 # shellcheck disable=SC2016,SC2034 # eval expands the words
-for command in "service ls" "stack ps bank" "compose -p bank ps" "node ps m1" status "exec bank_db.1 true"; do
+for command in "service ls" "stack ps bank" "compose -p bank ps" "node ps m1" "task ls" status "exec bank_db.1 true"; do
     read -ra words <<<"$command"
     says "the deployer's $command" "may not see" eval 'as dev "${words[@]}" 2>&1 || true'
 done

@@ -219,6 +219,7 @@ const struct cmd command_backup_restore = {
     .details = "The data is fetched first. Then the services that use it stop, their present data is set aside, and they "
                "start again. The whole cluster is restored onto a new cluster without services, which takes the "
                "repository over. " RUN_WAITS,
+    .examples = EXAMPLE("Restore a volume of an earlier day beside the present one", "ctl backup restore --volume shop_data --at 2026-03-01 --as shop_march"),
     OPTIONS(STR("as", 0, "name", NULL, "Put the data of --volume into this volume (NAME or NAME@NODE), or that of --stack into this deployed stack, and leave the original alone", NULL),
             STR("at", 0, "date|id", NULL, "Use the newest backup up to this date or time, or the one with this ID", NULL),
             FLAG_RUN_DETACH,

@@ -235,7 +235,7 @@ const struct cmd command_cluster_upgrade = {
     .details = "Installs the version of this ctl, or --package, on all nodes of the current context's cluster. "
                "Their daemons restart one host at a time. If a host is down or refuses the login, the command upgrades the "
                "others, names it, and exits with 1.\n\n"
-               "--dry-run changes nothing, and needs no context. "
+               "With --dry-run it changes nothing, and needs no context. "
                "Hosts with the same step may be upgraded together. Containers go on meanwhile, and old and new "
                "versions work together for as long as it takes. Exits with 1 when something stands in the way, and "
                "names it. The package restarts the daemons itself. New features that the whole cluster must know are "

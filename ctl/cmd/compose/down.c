@@ -232,6 +232,8 @@ const struct cmd command_compose_down = {
     .name = "compose down", .run = compose_down, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
     .summary = "Stop and remove the services and networks of a project",
     .details = "Named volumes are kept unless --volumes is given. The data of bind mounts is always kept.",
+    .examples = EXAMPLE("Remove the project, and keep its named volumes", "ctl compose down")
+                EXAMPLE("See what would be removed with the volumes", "ctl compose down --volumes --dry-run"),
     OPTIONS(FLAG_DRY_RUN,
             BOOL("remove-orphans", 0, "Also remove services that the Compose file does not define"),
             STR("rmi", 0, NULL, NULL, "Also remove images (\"all\", or \"local\" for those without a name in the file)", "local|all"),

@@ -236,6 +236,7 @@ const struct cmd command_compose_forward = {
     .summary = "Forward a local port to a TCP port of a service's task",
     .details = "Listens on 127.0.0.1 until Ctrl-C. LOCAL is PORT by default, and 0 picks a free one. The service need not "
                "publish the port. Every user of this machine can connect, and the server sees a local client.",
+    .examples = EXAMPLE("Reach the database's port 5432 at 127.0.0.1:15432", "ctl compose forward db 15432:5432"),
     OPTIONS(OPT("index", FLAG_U64, NULL, "Number of the replica (default: the first that runs)")),
 };
 /* clang-format on */

@@ -311,6 +311,8 @@ static int compose_logs(struct ctl *c)
 const struct cmd command_compose_ps = {
     .name = "compose ps", .run = compose_ps, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
     .summary = "List the tasks of a project",
+    .examples = EXAMPLE("Include replicas that have ended", "ctl compose ps -a")
+                EXAMPLE("List a project's tasks without its files", "ctl compose -p shop ps"),
     OPTIONS(BOOL("all", 'a', "Also show replicas that have ended"),
             LIST("filter", 0, "filter", "Filter by a property (\"status=running\")", NULL),
             STR("format", 0, NULL, NULL, "Format output using a custom template: 'table' (default), 'table TEMPLATE', 'json' or a "
@@ -326,6 +328,8 @@ const struct cmd command_compose_logs = {
     .name = "compose logs", .run = compose_logs, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
     .summary = "Show the logs of a project's services",
     .details = LOG_DETAILS,
+    .examples = EXAMPLE("Follow one service, from the last 20 lines of each replica", "ctl compose logs -f --tail 20 web")
+                EXAMPLE("Read the last hour of all services", "ctl compose logs --since 1h"),
     OPTIONS(BOOL("follow", 'f', "Follow log output"),
             OPT("index", FLAG_U64, NULL, "Show only the replica with this number"),
             HIDDEN("no-color", FLAG_BOOL),

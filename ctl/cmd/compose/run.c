@@ -275,6 +275,7 @@ const struct cmd command_compose_exec = {
     .name = "compose exec", .run = compose_exec,
     ARGS(2, CMD_ARGS_ANY, "SERVICE COMMAND [ARG...]"), .order = CMD_ARGS_LAST, .complete = "compose-service",
     .summary = "Execute a command in a running task of a service",
+    .examples = EXAMPLE("Open a shell in the service web", "ctl compose exec web sh"),
     OPTIONS(BOOL("detach", 'd', "Run the command in the background"),
             HIDDEN("detach-keys", FLAG_STRING),
             LIST("env", 'e', NULL, "Set environment variables", NULL),
@@ -294,6 +295,7 @@ const struct cmd command_compose_run = {
     .summary = "Run a one-off command with a service's settings",
     .details = "Starts the services that it depends on, and runs the command as a temporary service. Exits with the "
                "command's status.",
+    .examples = EXAMPLE("Run a script with the image and settings of the service web", "ctl compose run --rm web ./migrate"),
     OPTIONS(FLAG_BUILD,
             LIST("cap-add", 0, NULL, "Add Linux capabilities", NULL),
             LIST("cap-drop", 0, NULL, "Drop Linux capabilities", NULL),

@@ -428,6 +428,9 @@ const struct cmd command_compose_up = {
                "A small read-only bind of the project travels to any host. Any other bind keeps its service on one "
                "host: this one, or --node. From a machine that is not a node, or with a mirror, a relative folder or file is instead "
                "stored in a volume, which starts with the local content.",
+    .examples = EXAMPLE("Deploy the project in this directory", "ctl compose up -d")
+                EXAMPLE("See what would change", "ctl compose up --dry-run")
+                EXAMPLE("Build one service again, and roll it out", "ctl compose up -d --build web"),
     .flags = compose_up_flags,
 };
 

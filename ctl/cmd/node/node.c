@@ -164,8 +164,6 @@ static int node_ls(struct ctl *c)
 static int node_ps(struct ctl *c)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
-    struct objects services = { 0 };
-    struct objects tasks = { 0 };
     struct err e = { 0 };
     int count = flags_arg_count(c->flags);
     int status = 0;
@@ -187,12 +185,7 @@ static int node_ps(struct ctl *c)
     }
     if (f.n_node_ids == 0)
         return status;
-    rc = object_list(ctl_context(c), SKEP__KIND__KIND_TASK, &f, &tasks, &e);
-    if (rc == 0)
-        rc = object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &services, &e);
-    if (rc < 0)
-        return ctl_error(c, rc, &e);
-    return tasks_print(c, &tasks, &services) | status;
+    return tasks_print_matching(c, &f) | status;
 }
 
 /* ---- inspect ---- */
@@ -433,6 +426,7 @@ const struct cmd command_node_ls = {
     .name = "node ls", .alias = "node list", .run = node_ls,
     .summary = "List nodes in the swarm",
     .details = "Filters: id, label (engine label), node.label, membership, name, role.",
+    .examples = EXAMPLE("List only the managers", "ctl node ls --filter role=manager"),
     OPTIONS(FLAGS_LS),
 };
 
@@ -454,6 +448,8 @@ const struct cmd command_node_update = {
     .name = "node update", .run = node_update, ARGS(1, 1, "NODE"), .complete = "node",
     .summary = "Update a node",
     .details = OBJECTS,
+    .examples = EXAMPLE("Move the tasks off a node before maintenance", "ctl node update --availability drain --wait m3")
+                EXAMPLE("Let it take tasks again", "ctl node update --availability active m3"),
     OPTIONS(STR("availability", 0, NULL, NULL, "Availability of the node (\"active\", \"pause\", \"drain\")", AVAILABILITY),
             OPT("deadline", FLAG_DURATION, NULL, "Give a drain this long to replace tasks, then stop those that are left " NS_UNITS),
             FLAG_EXIT_CODE,

@@ -145,6 +145,7 @@ const struct cmd command_secret_create = {
     .summary = "Create a secret from a file or STDIN as content",
     .details = "At most 500 KiB. The content goes to the nodes whose tasks use the secret, where it is kept in memory "
                "only, and no command shows it. ctl secret update stores new content." TEMPLATES,
+    .examples = EXAMPLE("Store the content of a file", "ctl secret create db-password ./db-password"),
     .flags = file_create_flags,
 };
 

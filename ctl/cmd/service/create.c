@@ -329,10 +329,10 @@ static int service_scale(struct ctl *c)
     "Instead of 8080:80/tcp, --publish takes published=8080,target=80 and also protocol=tcp|udp|sctp, "\
     "mode=ingress|host, host_ip=ADDRESS, name=NAME, and source=snat|preserve|local: whether tasks see "\
     "the node's address, the client's, or the client's because only the node's own tasks answer.\n\n"\
-    "--mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
+    "The option --mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
     "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, volume-policy, volume-standby, volume-mirror, volume-sync, tmpfs-size and "     \
     "tmpfs-mode.\n\n"                                                                              \
-    "--secret and --config take source, target, uid, gid and mode; a source NAME@NUMBER pins that version. " \
+    "The options --secret and --config take source, target, uid, gid and mode; a source NAME@NUMBER pins that version. " \
     "--network takes name, alias, ip and " \
     "driver-opt."
 
@@ -341,6 +341,7 @@ const struct cmd command_service_create = {
     ARGS(1, CMD_ARGS_ANY, "IMAGE [COMMAND] [ARG...]"), .order = CMD_ARGS_LAST,
     .summary = "Create a new service",
     .details = WAITS "\n\n" LONG_SYNTAX,
+    .examples = EXAMPLE("Run three replicas behind port 8080 of every node", "ctl service create --name web --replicas 3 --publish 8080:80 nginx"),
     .flags = service_create_flags,
 };
 
@@ -348,6 +349,8 @@ const struct cmd command_service_update = {
     .name = "service update", .run = service_update, ARGS(1, 1, "SERVICE"), .complete = "service",
     .summary = "Update a service",
     .details = WAITS,
+    .examples = EXAMPLE("Roll out another image and a variable", "ctl service update --image nginx:1.27 --env-add COLOR=blue web")
+                EXAMPLE("Replace the tasks, although nothing has changed", "ctl service update --force web"),
     .flags = service_update_flags,
 };
 
@@ -355,6 +358,8 @@ const struct cmd command_service_rollback = {
     .name = "service rollback", .run = service_rollback, ARGS(1, 1, "SERVICE"), .complete = "service",
     .summary = "Revert changes to a service's configuration",
     .details = WAITS,
+    .examples = EXAMPLE("Undo the latest change", "ctl service rollback web")
+                EXAMPLE("Return to a revision that 'ctl service history web' lists", "ctl service rollback --to 1 web"),
     OPTIONS(FLAG_DETACH, FLAG_EXIT_CODE, FLAG_DRY_RUN, FLAG_DRY_RUN_FORMAT, FLAGS_KEEP, FLAG_PROGRESS, FLAG_QUIET, FLAG_TO("the previous spec"), FLAG_WAIT,
             FLAG_YES),
 };

@@ -201,6 +201,8 @@ const struct cmd command_service_logs = {
     .name = "service logs", .run = service_logs, ARGS(1, 1, "SERVICE|TASK"), .complete = "service",
     .summary = "Fetch the logs of a service or task",
     .details = LOG_DETAILS " " TASKS,
+    .examples = EXAMPLE("Follow a service, from the last 20 lines of each replica", "ctl service logs -f --tail 20 web")
+                EXAMPLE("Read the last hour of its second replica", "ctl service logs --since 1h web.2"),
     OPTIONS(BOOL("details", 0, "Show extra details provided to logs"),
             BOOL("follow", 'f', "Follow log output"),
             BOOL("no-resolve", 0, "Do not map IDs to Names in output"),

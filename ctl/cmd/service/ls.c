@@ -263,6 +263,8 @@ const struct cmd command_service_ls = {
     .name = "service ls", .alias = "service list", .run = service_ls,
     .summary = "List services",
     .details = "Filters: id, label, mode, name.",
+    .examples = EXAMPLE("List the services whose names begin with shop_", "ctl service ls --filter name=shop_")
+                EXAMPLE("Print chosen columns for a script", "ctl service ls --format '{{.Name}} {{.Replicas}}'"),
     OPTIONS(FLAGS_LS),
 };
 

@@ -180,6 +180,7 @@ const struct cmd command_stack_deploy = {
     .name = "stack deploy", .alias = "stack up", .run = stack_deploy, ARGS(1, 1, "STACK"), .complete = "stack",
     .summary = "Deploy a new stack or update an existing stack",
     .details = STACKS,
+    .examples = EXAMPLE("Deploy a file as the stack shop, and wait for its services", "ctl stack deploy -c shop.yml --detach=false shop"),
     OPTIONS(FLAG_COMPOSE,
             FLAG_STACK_DETACH("Exit immediately instead of waiting for the stack services to converge "
                               "(default true)"),

@@ -401,9 +401,10 @@ const struct cmd command_import = {
     .details = "Reads the output of docker network, config, secret, service and node inspect, also one behind the "
                "other, and creates the same networks, configs and services here; nodes get the labels that they had. "
                "What is here already, by name, stays as it is. Docker does not give the data of secrets away: those "
-               "that are missing are named.\n\n"
-               "{ docker network inspect $(docker network ls -q); docker config inspect $(docker config ls -q); "
-               "docker service inspect $(docker service ls -q); } | ctl import -",
+               "that are missing are named.",
+    .examples = EXAMPLE("Copy all networks, configs and services",
+                        "{ docker network inspect $(docker network ls -q); docker config inspect $(docker config ls -q); "
+                        "docker service inspect $(docker service ls -q); } | ctl import -"),
     OPTIONS(BOOL("dry-run", 0, "Only tell what would be created, and what is missing")),
 };
 /* clang-format on */

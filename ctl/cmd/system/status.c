@@ -176,6 +176,8 @@ const struct cmd command_status = {
                "what happened then instead of the latter, up to 30 days back. The exit status is 0 "
                "if the cluster is healthy, 2 if something has failed, 3 if something only waits or was not checked, "
                "and 1 if the command itself failed.",
+    .examples = EXAMPLE("See what is wrong now", "ctl status")
+                EXAMPLE("See what happened during the night", "ctl status --since 12h"),
     OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
             STR("since", 0, NULL, NULL, "Tell what happened since a timestamp or a duration ago (\"12h\")", NULL),
             STR("until", 0, NULL, NULL, "Tell what happened before a timestamp or a duration ago", NULL)),

@@ -183,6 +183,8 @@ const struct cmd command_why = {
                "works, 2 if it has a problem or is stopped, 3 if it is still waiting, and 1 if the command itself failed.\n\n"
                "A service of a Compose project or a stack is named PROJECT_SERVICE. " TASKS " If the argument fits both a "
                "service and a task, it means the service; give the task's whole ID then.",
+    .examples = EXAMPLE("Find out why the service web of the project shop does not work", "ctl why shop_web")
+                EXAMPLE("Ask about its second replica", "ctl why shop_web.2"),
     .flags = why_flags,
 };
 

@@ -131,6 +131,7 @@ const struct cmd command_exec = {
     ARGS(2, CMD_ARGS_ANY, "TASK COMMAND [ARG...]"), .order = CMD_ARGS_LAST, .complete = "task",
     .summary = "Execute a command in a running task, wherever it runs",
     .details = TASKS " Its host decides what may be done there: engine-calls in agentd.conf.",
+    .examples = EXAMPLE("Open a shell in the first replica of the service web", "ctl exec -it web.1 sh"),
     OPTIONS(BOOL("detach", 'd', "Detached mode: run command in the background"),
             STR("detach-keys", 0, NULL, NULL, "Override the key sequence for detaching a container", NULL),
             LIST("env", 'e', NULL, "Set environment variables", NULL),

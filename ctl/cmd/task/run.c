@@ -220,8 +220,8 @@ static int container_run(struct ctl *c)
 const struct cmd command_run = {
     .name = "run", .run = container_run, ARGS(1, CMD_ARGS_ANY, "IMAGE [COMMAND] [ARG...]"), .order = CMD_ARGS_LAST,
     .summary = "Run a container beside the services, in attachable networks",
-    .details = "'ctl run --rm -it --network back busybox sh' opens a shell inside a network. In an attachable network "
-               "it finds services and tasks by name, and they find it.",
+    .details = "In an attachable network the container finds services and tasks by name, and they find it.",
+    .examples = EXAMPLE("Open a shell inside the network back", "ctl run --rm -it --network back busybox sh"),
     OPTIONS(STR("entrypoint", 0, NULL, NULL, "Overwrite the default ENTRYPOINT of the image", NULL),
             LIST("env", 'e', NULL, "Set environment variables", NULL),
             LIST("env-file", 0, NULL, "Read in a file of environment variables", "@file"),

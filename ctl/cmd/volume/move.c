@@ -282,6 +282,7 @@ const struct cmd command_volume_move = {
     .details = "Copies the data while the tasks run, stops them, copies and verifies the last changes, and starts "
                "them on NODE. Other volumes of these tasks move too. The managers finish the move if this command "
                "ends. After a failure the tasks run on their former node.",
+    .examples = EXAMPLE("Move the volume data of the project shop to the node m3", "ctl volume move shop_data m3"),
     OPTIONS(BOOL("cancel", 0, "Give up the move or failover that is under way"),
             FLAG_MOVE_DETACH,
             FLAG_MOVE_QUIET),

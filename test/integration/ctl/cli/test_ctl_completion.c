@@ -116,7 +116,7 @@ TEST_LOOP(grouped_help_has_every_option_once, 0, 2)
         ck_assert_msg(count_option(r.out, f) == (f->hidden ? 0 : 1), "--%s", f->name);
     ck_assert_ptr_nonnull(second_group);
     *second_group = '\0';
-    ck_assert_ptr_nonnull(strstr(r.out, "\nExample:\n"));
+    ck_assert_ptr_nonnull(strstr(r.out, "\nExamples:\n"));
     ck_assert_ptr_nonnull(strstr(r.out, "--secret"));
     ck_assert_ptr_null(strstr(r.out, "--cap-add"));
     result_free(&r);

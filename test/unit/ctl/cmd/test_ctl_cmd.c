@@ -620,10 +620,31 @@ TEST(timeout_with_a_leader_names_what_to_look_at)
     fake_deinit(&k);
 }
 
+TEST(task_ls_prints_the_table_of_service_ps)
+{
+    struct fake k = { 0 };
+
+    fake_fill(&k);
+    struct result all = fake_run(&k, (const char *const[]){ "task", "ls", NULL });
+    struct result web = fake_run(&k, (const char *const[]){ "service", "ps", FAKE_WEB, NULL });
+    struct result bad =
+        fake_run(&k, (const char *const[]){ "task", "ls", "-f", "node=gone", NULL });
+
+    ck_assert_int_eq(all.status, 0);
+    ck_assert_str_eq(all.out, web.out);
+    ck_assert_int_eq(bad.status, 1);
+    ck_assert_ptr_nonnull(strstr(bad.err, "gone"));
+    result_free(&all);
+    result_free(&web);
+    result_free(&bad);
+    fake_deinit(&k);
+}
+
 static const char *const stale_reads[][5] = {
     { "service", "ls", "--stale" },
     { "service", "ps", "--stale", "api9" },
     { "service", "inspect", "--stale", "api9" },
+    { "task", "ls", "--stale" },
     { "node", "ls", "--stale" },
     { "node", "ps", "--stale", FAKE_NODE },
     { "node", "inspect", "--stale", FAKE_NODE },
