@@ -156,10 +156,12 @@ sub commands_page {
         my $summary = $man{NAME} =~ s/^\S+ - //r;
         my $group = $usage =~ /^(\w+) [a-z]/ ? "ctl $1" : 'ctl';
         $groups{$group} .= "- `$usage`: $summary.\n";
+        my ($examples) = ($man{EXAMPLES} // '') =~ /^\.nf\n(.*)^\.fi/ms;
+        $groups{$group} .= "```sh\n$examples```\n" =~ s/^/  /gmr if $examples;
     }
     return <<'END' . join '', map {"\n## $_\n$groups{$_}"} sort keys %groups;
 # Commands
-This page leaves the options out. `ctl COMMAND --help` lists them, and each command's man page, such as `man ctl-service-create`, has the details.
+This page leaves the options out. `ctl COMMAND --help` lists them and explains the command, as does its man page, such as `man ctl-service-create`.
 END
 }
 
