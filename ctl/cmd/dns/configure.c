@@ -61,6 +61,9 @@ static void print_names(struct ctl *c)
             (void)fprintf(c->out, "%s (%s): %s\n", r->name, r->dns, r->dns_detail);
         last = r->name;
     }
+    if (list->n_routes == 0)
+        (void)fprintf(c->err, "Warning: the cluster has no routes yet, so no records were adopted. "
+                              "Run 'ctl dns configure --take-over' again after you deploy.\n");
 }
 
 static int dns_configure(struct ctl *c)

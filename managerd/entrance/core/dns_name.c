@@ -332,6 +332,17 @@ static void drop_claims(struct name_step *s, bool has_foreign)
 
 /* ---- the decision ---- */
 
+/* Somebody may have taken the name a moment ago, so a change never rests on a list from before its
+ * cause. */
+static bool may_change(struct name_step *s)
+{
+    for (enum record_type t = RECORD_A; t < RECORD_TYPES; t++) {
+        if (s->memory->listed[t].known && s->memory->listed[t].spent)
+            return has_list(s, t, 0, URGENT_LIST);
+    }
+    return has_lists(s, FRESH_MS, URGENT_LIST);
+}
+
 /* Returns false if the records are as they should be. */
 static bool change_records(struct name_step *s)
 {
@@ -340,14 +351,13 @@ static bool change_records(struct name_step *s)
     char *address;
 
     if (lost != NULL && survivor != NULL && !s->memory->must_create) {
-        if (has_list(s, type_of(survivor), FRESH_MS, URGENT_LIST) &&
-            has_list(s, type_of(lost), FRESH_MS, URGENT_LIST))
+        if (may_change(s))
             change(s, PROVIDER_DELETE, lost);
         return true;
     }
     if (next_to_claim(s) == NULL && next_to_create(s) == NULL)
         return false;
-    if (!has_lists(s, FRESH_MS, URGENT_LIST))
+    if (!may_change(s))
         return true;
     while ((address = next_to_claim(s)) != NULL)
         LIST_ADD(s->arena, s->next.n_addresses, s->next.addresses, address);
@@ -395,6 +405,8 @@ static void keep_records(struct name_step *s)
     if (!covered && foreign == NULL && change_records(s))
         return;
     m->failures = 0;
+    for (size_t t = 0; t < RECORD_TYPES; t++)
+        m->listed[t].spent = true;
     bool is_reported = foreign != NULL && dns_name_find(s->env->store, foreign) == NULL;
 
     (void)has_lists(s, is_reported ? NAME_FOREIGN_MS : NAME_REFRESH_MS, URGENT_ROUTINE);

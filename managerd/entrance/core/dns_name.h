@@ -19,6 +19,7 @@ enum record_type { RECORD_A, RECORD_AAAA, RECORD_CNAME, RECORD_TYPES };
 struct name_memory {
     struct listed {
         bool known;
+        bool spent; /* the name has needed no change since, so the next one needs a new list */
         uint64_t at_ms;
         struct arena arena;
         char **values;

@@ -465,6 +465,38 @@ TEST(a_foreign_name_keeps_even_the_clusters_records)
     ck_assert_str_eq(records(WEB), "");
 }
 
+static const struct record strangers[] = {
+    { WEB, "A", "192.0.2.1" },
+    { WEB, "AAAA", "2001:db8::99" },
+    { WEB, "CNAME", "elsewhere.test" },
+};
+
+TEST_LOOP(a_name_that_has_just_become_foreign_gets_no_record, 0, 3)
+{
+    expect(1, WEB, ALL, "kept");
+    zone.records[0] = strangers[_i];
+    zone.count = 1;
+    add_node(4);
+    expect(15, WEB, strangers[_i].value, "foreign");
+}
+
+TEST_LOOP(a_name_that_has_just_become_foreign_loses_no_record, 0, 2)
+{
+    expect(1, WEB, ALL, "kept");
+    zone.records[zone.count++] = strangers[_i];
+    node("n1", DOWN);
+    expect(1, WEB, arena_printf(&f.arena, "%s " ALL, strangers[_i].value), "foreign");
+}
+
+TEST(a_lost_host_takes_four_calls)
+{
+    expect(1, WEB, ALL, "kept");
+    zone.calls = 0;
+    node("n1", DOWN);
+    expect(600, WEB, H2 " " H3, "kept");
+    ck_assert_uint_eq(zone.calls, 4);
+}
+
 TEST(an_alias_shares_the_verdict_of_its_name)
 {
     by_hand("alias.example.com", "CNAME", "Web.example.com.");
