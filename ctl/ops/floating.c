@@ -1,5 +1,8 @@
 #include "ctl/ops/floating.h"
 
+#include <stdbool.h>
+#include <string.h>
+
 #include "ctl/ops/redact.h"
 
 enum { TEXT_WIDTH = 200 };
@@ -12,6 +15,30 @@ const char *floating_text(struct arena *a, const Skep__FloatingAddress *f)
                                           f->arrived ? "held by" : "moving to", f->hostname);
 
     return redact_printable(a, text, TEXT_WIDTH);
+}
+
+const Skep__FloatingAddress *floating_routed_to(const Skep__Cluster *cluster,
+                                                const Skep__Node *node)
+{
+    const Skep__FloatingSettings *settings = cluster->spec != NULL ? cluster->spec->floating : NULL;
+    const Skep__FloatingReport *report = node->description->floating;
+    const Skep__FloatingAddress *own = NULL;
+
+    for (size_t i = 0; settings != NULL && settings->hook[0] != '\0' && i < cluster->n_floating;
+         i++) {
+        const Skep__FloatingAddress *f = cluster->floating[i];
+        bool had = strcmp(f->former_node_id, node->id) == 0;
+
+        /* A superseded call may send the visitors to a holder in between. */
+        for (size_t k = 0; k < report->n_statuses; k++)
+            had |=
+                report->statuses[k]->held && strcmp(report->statuses[k]->address, f->address) == 0;
+        if (strcmp(f->node_id, node->id) == 0)
+            own = f;
+        else if (had && !f->arrived)
+            return f;
+    }
+    return own;
 }
 
 void floating_set_json(struct arena *a, json_t *o, Skep__FloatingAddress *const *all, size_t count)

@@ -10,6 +10,7 @@
 #include "common/model/route.h"
 #include "common/text.h"
 #include "ctl/model/words.h"
+#include "ctl/ops/floating.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/routes.h"
@@ -387,6 +388,25 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
     }
 }
 
+/* No check passes through a floating address, so the leader's word counts. */
+static void add_entrance(struct why_answer *w, const Skep__ProblemListResponse *list)
+{
+    for (size_t i = 0; i < list->n_open; i++) {
+        const Skep__Problem *p = list->open[i];
+
+        if (p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL &&
+            strncmp(p->code, "floating-", strlen("floating-")) == 0)
+            why_append(w,
+                       why_add(w, "Entrance", WHY_FAILED,
+                               arena_printf(w->a, "the cluster %s", p->summary)),
+                       "%s", p->detail);
+    }
+    for (size_t i = 0; w->caveat == NULL && i < list->n_floating; i++) {
+        if (!list->floating[i]->arrived)
+            w->caveat = floating_text(w->a, list->floating[i]);
+    }
+}
+
 /* No check sends a request, so only the service in front shows that this one's answers fail. */
 static void add_suspicion(struct why_answer *w, const Skep__Suspect *suspect)
 {
@@ -622,6 +642,9 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         }
         add_fitness(&w);
         add_strangers(&w);
+        if (f->problems != NULL && f->task == NULL &&
+            (f->service->spec->https != NULL || why_uses_mesh(f->service)))
+            add_entrance(&w, f->problems);
     }
     if (f->problems != NULL)
         add_problems(&w, f->problems);

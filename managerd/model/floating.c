@@ -206,8 +206,12 @@ const Skep__Node *floating_successor(const struct store *s, const char *address,
 
 /* ---- where it belongs ---- */
 
-/* Tells whether the node still serves the connections that it has accepted on the address. */
-static bool still_serves(const Skep__Node *node, const char *address)
+bool floating_awaits_hook(const struct store *s, const Skep__FloatingAddress *f)
+{
+    return floating_settings(s)->hook[0] != '\0' && !f->arrived;
+}
+
+bool floating_is_served_by(const Skep__Node *node, const char *address)
 {
     return (node_is_ready(node) || node_is_shutting_down(node)) && floating_is_on(node, address) &&
            floating_status(node, address)->error[0] == '\0';
@@ -218,10 +222,11 @@ static void give(const struct store *s, Skep__FloatingAddress *f, const Skep__No
     /* Until the address has arrived at a holder, visitors still go to the one before. */
     bool former_stays = !f->arrived && f->former_node_id[0] != '\0';
 
-    if (!former_stays && still_serves(store_node(s, f->node_id), f->address))
+    f->arrived = false;
+    if (!former_stays && (floating_awaits_hook(s, f) ||
+                          floating_is_served_by(store_node(s, f->node_id), f->address)))
         f->former_node_id = f->node_id;
     f->node_id = next != NULL ? next->id : (char *)"";
-    f->arrived = false;
     f->hook_error = (char *)"";
 }
 
@@ -240,8 +245,10 @@ static void place(struct arena *a, const struct store *s, Skep__FloatingAddress 
         }
     }
     f->hostname = (char *)(holder != NULL ? object_name(&holder->base) : "");
+    if (floating_awaits_hook(s, f))
+        return;
     if (strcmp(f->former_node_id, f->node_id) == 0 ||
-        !still_serves(store_node(s, f->former_node_id), f->address))
+        !floating_is_served_by(store_node(s, f->former_node_id), f->address))
         f->former_node_id = (char *)"";
 }
 

@@ -39,6 +39,11 @@ const char *floating_obstacle(struct arena *a, const struct store *s, const Skep
  * of a node that holds another address, or "". */
 const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
                                      bool has_routes);
+/* Tells whether the provider has yet to follow. Until then, former_node_id names the host to which
+ * it last sent the visitors, even if that is down, removed, or the holder again. */
+bool floating_awaits_hook(const struct store *s, const Skep__FloatingAddress *f);
+/* Tells whether the node, which may be NULL, runs and has the address. */
+bool floating_is_served_by(const Skep__Node *node, const char *address);
 /* Returns a record for each address of the settings, as it shall be now: an address moves only if
  * its holder has an obstacle. The caller may change the records, but not their texts. */
 size_t floating_place(struct arena *a, const struct store *s, bool has_routes,

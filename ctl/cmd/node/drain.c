@@ -3,14 +3,18 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/model/floating_move.h"
 #include "common/model/node.h"
 #include "ctl/ops/drain.h"
+#include "ctl/ops/floating.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ops/task.h"
 #include "ctl/show/hurry.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"
 
 enum { LOOK_MS = 500, FAILED_MOVES_MAX = 4, WAITING = -1 };
+enum { NEXT_HOLDER_MS = 5000, FAILING_HOOK_MS = 60 * 1000 };
 
 struct follower {
     struct ctl *c;
@@ -19,6 +23,7 @@ struct follower {
     struct hurry hurry;
     int status; /* the exit status, or WAITING */
     bool empty;
+    uint64_t address_ms;            /* since when only a floating address is awaited, or 0 */
     bool has_deadline, has_timeout; /* this command has given one */
     bool removes;                   /* the caller goes on to remove the node */
     json_t *reported;               /* the last status that --progress=json printed */
@@ -158,6 +163,34 @@ static int wait_unless_moves_fail(const struct follower *f, const struct drain_s
     return WAITING;
 }
 
+static int wait_for_address(struct follower *f, const struct drain_status *d,
+                            const Skep__FloatingAddress *address, struct arena *a)
+{
+    const char *node = node_name(d->node), *text = floating_text(a, address);
+    bool stays = strcmp(address->node_id, d->node->id) == 0, fails = address->hook_error[0] != '\0';
+
+    if (f->address_ms == 0) {
+        f->address_ms = client_now_ms(f->c->client);
+        (void)fprintf(f->c->err, "Waiting for the floating address to leave %s.\n", node);
+    }
+    uint64_t waited_ms = client_now_ms(f->c->client) - f->address_ms;
+
+    if (stays && waited_ms >= NEXT_HOLDER_MS) {
+        (void)fprintf(f->c->err,
+                      "Warning: %s, and no other host has taken it. Keep the host running; see "
+                      "'ctl status'.\n",
+                      text);
+        return conclude(f, d);
+    }
+    if (f->has_timeout || waited_ms < (fails ? (uint64_t)FAILING_HOOK_MS : FLOATING_MOVE_MS))
+        return WAITING;
+    return ctl_fail(f->c,
+                    "%s, but its hook has not succeeded: %s\nVisitors may still go to %s. Keep the "
+                    "host running until 'ctl node update --wait %s' succeeds.",
+                    text, fails ? problem_safe(a, address->hook_error) : "no call has ended", node,
+                    node);
+}
+
 static void list_remaining(struct ctl *c, const struct drain_status *d)
 {
     char id[PROGRESS_ID_MAX];
@@ -191,8 +224,13 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
 {
     struct follower *f = w->ctx;
     struct drain_status d;
+    Skep__Cluster *cluster = NULL;
     int rc = drain_status_get(scratch, f->node_ref, &d, e);
 
+    /* A removal waits for the address later. */
+    if (rc == 0 && !f->removes && !node_is_down(d.node) && d.node->description != NULL &&
+        d.node->description->floating != NULL)
+        rc = cluster_get(scratch, &cluster, e);
     if (rc < 0)
         return rc;
     if (!node_is_drained(d.node)) {
@@ -205,15 +243,21 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         f->has_deadline && d.node->drain_deadline != 0 && clock_wall_ns() >= d.node->drain_deadline;
     bool waits = d.counts[DRAIN_TASK] > 0 ||
                  (d.counts[DRAIN_VOLUME] > 0 ? !overdue : d.counts[DRAIN_STARTING] > 0);
+    const Skep__FloatingAddress *address =
+        cluster != NULL ? floating_routed_to(cluster, d.node) : NULL;
 
+    f->empty = d.counts[DRAIN_TASK] + d.counts[DRAIN_VOLUME] + d.counts[DRAIN_LEFT_VOLUME] == 0;
     show(f, &d);
-    f->status = waits ? wait_unless_moves_fail(f, &d) : conclude(f, &d);
+    if (!waits && f->empty && address != NULL)
+        f->status = wait_for_address(f, &d, address, scratch->arena);
+    else
+        f->status = waits ? wait_unless_moves_fail(f, &d) : conclude(f, &d);
     w->done = f->status != WAITING;
     if (!w->done && f->has_timeout)
         hurry_successors(w, scratch, d.node->id);
     if (waits && w->overdue && f->screen.quiet)
         list_remaining(f->c, &d);
-    f->empty = d.counts[DRAIN_TASK] + d.counts[DRAIN_VOLUME] + d.counts[DRAIN_LEFT_VOLUME] == 0;
+    f->empty &= address == NULL;
     return 0;
 }
 

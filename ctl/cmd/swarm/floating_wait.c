@@ -98,14 +98,18 @@ static int look_at_arrival(struct watch *w, struct context *scratch, struct err 
 
     if (rc < 0 || list->frozen)
         return rc;
-    bool arrived = true, fails = false;
+    bool arrived = true, fails = false, calling = false;
 
-    for (size_t i = 0; i < list->n_floating; i++)
-        arrived &= list->floating[i]->arrived;
+    for (size_t i = 0; i < list->n_floating; i++) {
+        const Skep__FloatingAddress *f = list->floating[i];
+
+        arrived &= f->arrived;
+        calling |= x->by_hook && !f->arrived && f->node_id[0] != '\0' && f->hook_error[0] == '\0';
+    }
     for (size_t i = 0; i < list->n_open; i++)
         fails |= is_floating_fault(list->open[i]) &&
                  list->open[i]->severity == SKEP__PROBLEM__SEVERITY__CRITICAL;
-    x->faulty_looks = fails ? x->faulty_looks + 1 : 0;
+    x->faulty_looks = fails && !calling ? x->faulty_looks + 1 : 0;
     w->done =
         arrived || x->faulty_looks >= FAULT_LOOKS || (!x->by_hook && ++x->looks >= HOOKLESS_LOOKS);
     if (!w->done)

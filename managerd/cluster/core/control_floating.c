@@ -131,7 +131,7 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
         return;
     bool same_hook = strcmp(next->hook, floating_settings(env->core->store)->hook) == 0;
 
-    if (same_hook &&
+    if (same_hook && message_equal(&next->base, &floating_settings(env->core->store)->base) &&
         !message_equal(&cluster->spec->base, &store_cluster(env->core->store)->spec->base))
         return;
     cluster->floating = arena_dup(env->arena, cluster->floating,

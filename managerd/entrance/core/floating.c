@@ -17,6 +17,7 @@
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 
 enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000, TRIAL_LOOK_MS = 1000 };
+enum { HOLDERS_MAX = 2 * FLOATING_ADDRESSES_MAX }; /* present and former ones */
 
 /* Holds what only this leader knows of an address. The next leader therefore calls the hook again,
  * which repairs a call that its predecessor did not finish. */
@@ -86,8 +87,8 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
     *ret = NULL;
     for (size_t i = 0; cluster != NULL && i < cluster->n_floating; i++) {
         const Skep__FloatingAddress *record = cluster->floating[i];
-        const Skep__FloatingStatus *former =
-            floating_status(store_node(s, record->former_node_id), record->address);
+        const Skep__Node *former = store_node(s, record->former_node_id);
+        bool is_former = strcmp(record->former_node_id, node_id) == 0;
         Skep__FloatingAssignment *one = MESSAGE_NEW(a, floating_assignment);
 
         one->address = record->address;
@@ -100,6 +101,10 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
         /* A superseded call may still send the visitors to a holder in between. */
         if (awaits_hook && one->role == ROLE(STAND_BY))
             one->role = ROLE(KEEP);
+        /* A boot has taken the address from the host to which the provider still routes. */
+        if (is_former && floating_awaits_hook(s, record) &&
+            !floating_is_on(former, record->address))
+            one->role = ROLE(HOLD);
         if (record->arrived || floating_is_on_trial(s, record))
             one->holder_id = record->node_id;
         if (one->role == ROLE(HOLD))
@@ -108,8 +113,8 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
          * answer for any address, and its hook takes that from another machine. */
         if (one->role == ROLE(KEEP))
             one->rivals = count_rivals(s, record) + one->by_hook;
-        if (one->role == ROLE(HOLD) && former != NULL && former->held)
-            one->former_address = former->link_address;
+        if (one->role == ROLE(HOLD) && !is_former && floating_is_served_by(former, record->address))
+            one->former_address = floating_status(former, record->address)->link_address;
         LIST_ADD(a, count, *ret, one);
     }
     return count;
@@ -120,13 +125,15 @@ bool floating_next_changed(struct floating *f, const struct store *s, struct id 
     const Skep__Cluster *cluster = store_cluster(s);
 
     while (f->holders_left > 0) {
-        size_t at = --f->holders_left;
+        size_t at = --f->holders_left / 2;
 
-        if (cluster != NULL && at < cluster->n_floating &&
-            cluster->floating[at]->node_id[0] != '\0') {
-            *ret_node = copy_id(cluster->floating[at]->node_id);
+        if (cluster == NULL || at >= cluster->n_floating)
+            continue;
+        const Skep__FloatingAddress *r = cluster->floating[at];
+
+        *ret_node = copy_id(f->holders_left % 2 != 0 ? r->node_id : r->former_node_id);
+        if (store_node(s, ret_node->s) != NULL)
             return true;
-        }
     }
     const ProtobufCMessage *node =
         f->tells_all ? store_after(s, SKEP__KIND__KIND_NODE, f->told_until.s) : NULL;
@@ -393,10 +400,10 @@ static void core_on_event(void *core, const struct store_event *ev)
         f->routes_known = false;
     f->due |= is_node || is_cluster || !f->routes_known;
     if (is_node && !message_equal(report_of(ev->before), report_of(ev->after)))
-        f->holders_left = FLOATING_ADDRESSES_MAX;
+        f->holders_left = HOLDERS_MAX;
     if (is_cluster && ev->before != NULL && ev->after != NULL &&
         !same_roles((const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after)) {
-        f->holders_left = FLOATING_ADDRESSES_MAX; /* they come first in a large cluster */
+        f->holders_left = HOLDERS_MAX; /* they come first in a large cluster */
         f->tells_all = true;
         f->told_until = (struct id){ "" };
         retry_cleared(f, (const Skep__Cluster *)ev->before, (const Skep__Cluster *)ev->after);

@@ -64,12 +64,15 @@ static void add_floating(struct loss *l)
     for (size_t i = 0; i < count; i++) {
         const Skep__FloatingAddress *next = placed[i], *now = floating_find(s, next->address);
         Skep__LostEntrance *entrance = add(l, next->address, now != NULL ? now->hostname : "");
+        bool awaits_hook = floating_awaits_hook(s, next);
+        bool is_stuck = awaits_hook && next->hook_error[0] != '\0' &&
+                        !floating_is_served_by(store_node(s, next->former_node_id), next->address);
 
         entrance->next_hostname = arena_strdup(l->arena, next->hostname);
         /* A holder that is not ready keeps the address only because no other host can take it. */
-        if (!node_is_ready(store_node(s, next->node_id)))
+        if (is_stuck || !node_is_ready(store_node(s, next->node_id)))
             entrance->fate = FATE(STRANDED);
-        else if (now != NULL && strcmp(now->node_id, next->node_id) == 0)
+        else if (!awaits_hook && now != NULL && strcmp(now->node_id, next->node_id) == 0)
             entrance->fate = FATE(STAYS);
         else
             entrance->fate = FATE(MOVES);

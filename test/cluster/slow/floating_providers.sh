@@ -1,7 +1,7 @@
 #!/bin/bash
 # Visitors follow an address that a slow provider routes, also if every host has it configured, and `cluster update` tells the result.
 # lab: -m 2 -w 1 --acme
-# seconds: 330
+# seconds: 460
 # shellcheck disable=SC2317,SC2016 # the conditions are called by name, and the hosts expand their commands
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/https.sh"
@@ -31,6 +31,21 @@ says "and answers" "held by w1. Port 8080 accepts a connection from this machine
 check "a route" ctl service update -q --no-resolve-image --https-add site.test:80 web
 eventually 60 "is served" serves $V4 || finish
 check "m1 comes last" make_it pause m1
+
+check "the provider refuses" lab cloud unpaid=1
+refuses "a drain fails with the cause" "unpaid bill" make_it drain --wait w1
+says "what-if knows where the visitors go" "$V4, so its visitors would FAIL" sh -c 'lab ctl node what-if w1 || true'
+check "the host is switched off all the same" shut_down w1
+refuses "the service is not said to work" "has a problem" ctl why web
+check "it boots" sh -c 'lab start w1 && lab cloud up && lab settle'
+check "and is active" make_it active w1
+eventually 30 "it serves the visitors again" serves $V4
+check "whom the provider still sends there" cloud_has '"srv-w1", null'
+check "the provider works again" lab cloud unpaid=0 seconds=10
+eventually 60 "the move ends" is_held_by m2
+says "a drain waits" "Node m2 is empty" make_it drain --wait m2
+check "for the switch" cloud_has '"srv-w1", null'
+check "m2 is active" make_it active m2
 
 check "a switch takes 65 s" lab cloud seconds=65
 load_start stream client $V4:8080

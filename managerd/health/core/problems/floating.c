@@ -156,6 +156,21 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
         merge(s, p);
 }
 
+static void find_misrouted(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
+{
+    const Skep__Node *former = store_node(s->store, f->former_node_id);
+
+    if (!floating_awaits_hook(s->store, f) || f->former_node_id[0] == '\0' ||
+        (floating_is_served_by(former, f->address) && visitors_fault(former, has_routes) == NULL))
+        return;
+    merge(s,
+          scan_report(s, PROBLEM_FLOATING_UNSERVED,
+                      arena_printf(s->arena, "has not moved %s to %s yet", f->address, f->hostname),
+                      "Until the hook succeeds, the provider may send the visitors to %s, which is "
+                      "not known to serve them",
+                      former != NULL ? object_name(&former->base) : "a removed node"));
+}
+
 /* Returns the name after a space, or "". */
 static const char *leader_name(struct scan *s)
 {
@@ -182,10 +197,12 @@ void find_in_floating(struct scan *s, const void *object)
         const char *why = floating_obstacle(s->arena, s->store, store_node(s->store, f->node_id),
                                             f->address, has_routes);
 
-        if (why != NULL)
+        if (why != NULL) {
             find_unserved(s, f, why, has_routes);
-        else
+        } else {
+            find_misrouted(s, f, has_routes);
             find_risk(s, f, has_routes);
+        }
         if (f->hook_error[0] == '\0')
             continue;
         Skep__Problem *p =

@@ -531,3 +531,21 @@ TEST(an_unfit_host_is_named)
     web->spec->https = MESSAGE_NEW(&fx.arena, https_spec);
     expect("ok", "may have a problem: 1 task runs, but w1 has a fault and still takes visitors");
 }
+
+TEST(a_service_whose_visitors_may_not_arrive_is_not_said_to_work)
+{
+    Skep__ProblemListResponse *list = MESSAGE_NEW(&fx.arena, problem_list_response);
+
+    (void)add_task(1, S(RUNNING), "");
+    spec_set_all(
+        &list->base, &fx.arena,
+        "open[0].code=floating-hook-failed open[0].severity=CRITICAL open[0].detail=unpaid");
+    facts.problems = list;
+    expect("ok", "web works");
+    spec_set(&web->spec->base, &fx.arena, "https.routes[0]=a.test:80");
+    expect("failed", "unpaid");
+    list->open[0]->severity = SKEP__PROBLEM__SEVERITY__WARNING;
+    expect("ok", "web works");
+    spec_set_all(&list->base, &fx.arena, "floating[0].node_id=w1 floating[0].hostname=w1");
+    expect("ok", "is moving to w1");
+}

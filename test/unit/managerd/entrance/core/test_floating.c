@@ -344,6 +344,67 @@ TEST(the_former_holder_serves_until_the_hook_has_succeeded)
     ck_assert(calls());
 }
 
+static void begin_slow_move(const char *cause)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(calls());
+    end_call("");
+    ck_assert(record()->arrived);
+    change("n1", cause);
+    change("n2", STATUS "held=true");
+    ck_assert(calls());
+}
+
+TEST_LOOP(a_host_that_boots_serves_again_while_the_provider_routes_to_it, 0, 2)
+{
+    struct id node;
+    bool hears = false;
+
+    begin_slow_move(_i == 0 ? "spec.availability=AVAILABILITY_DRAIN" : "status.state=NODE_DOWN");
+    end_call("unpaid");
+    change("n1", "status.state=NODE_DOWN");
+    ck_assert_str_eq(told("n2")->former_address, "");
+    change("n1", "status.state=NODE_READY");
+    while (floating_next_changed(core, w.store, &node))
+        continue;
+    change("n1", STATUS "held=false");
+    ck_assert_int_eq(told("n1")->role, ROLE(HOLD));
+    while (floating_next_changed(core, w.store, &node))
+        hears |= strcmp(node.s, "n1") == 0;
+    ck_assert(hears);
+    change("n1", STATUS "held=true");
+    ck_assert_int_eq(told("n1")->role, ROLE(KEEP));
+}
+
+TEST(a_move_that_turns_back_relays_nothing)
+{
+    begin_slow_move("status.state=NODE_DOWN");
+    change("n1", "status.state=NODE_READY");
+    world_node_availability(&w, "n2", DRAIN);
+    ck_assert_str_eq(record()->node_id, "n1");
+    ck_assert_str_eq(told("n1")->former_address, "");
+}
+
+TEST(what_if_does_not_count_on_a_hook_that_has_not_succeeded)
+{
+    begin_slow_move("spec.availability=AVAILABILITY_DRAIN");
+    ck_assert_int_eq(fate_without("n1"), SKEP__LOST_ENTRANCE__FATE__MOVES);
+    end_call("unpaid");
+    ck_assert(!record()->arrived);
+    ck_assert_int_eq(fate_without("n1"), SKEP__LOST_ENTRANCE__FATE__STRANDED);
+    ck_assert_int_eq(fate_without("n3"), SKEP__LOST_ENTRANCE__FATE__MOVES);
+}
+
+TEST(a_second_address_calls_a_failed_hook_at_once)
+{
+    begin_slow_move("status.state=NODE_DOWN");
+    end_call("no");
+    ck_assert_str_eq(record()->hook_error, "no");
+    ck_assert_int_eq(set(SET V4 " floating.addresses[1]=2001:db8::50 floating.hook=cloud"), 0);
+    ck_assert_str_eq(record()->hook_error, "");
+    ck_assert(calls());
+}
+
 /* Run 0 has one leader. In run 1, the first call's leader is lost. */
 TEST_LOOP(a_call_is_repeated_while_a_superseded_one_may_undo_it, 0, 2)
 {
