@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs test/vm/test_* in a virtual machine with a Debian kernel, without hardware support (qemu's TCG):
 # for kernel parts that this machine's own kernel may lack (IPVS, WireGuard, ESP, DRBD). See README.md here.
-# Arguments: names of tests; for one test, after --, its own arguments.
+# Arguments: names of tests; for one test, after --, its own arguments. LAB_VM_SYSTEM=debian14 takes the kernel of testing.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 build=${SKEP_BUILD:-build/release}
@@ -66,7 +66,7 @@ copy_modules() {
     mkdir -p "$root/modules"
     for m in $modules; do
         # Parts that are built in, or that this version has no more, are no files.
-        modprobe -d "$out/kernel" -S "$version" --show-depends "$m" 2>>"$out/modprobe.log"
+        modprobe -d "$kernel" -S "$version" --show-depends "$m" 2>>"$out/modprobe.log"
     done | sed -n 's/^insmod \([^ ]*\).*/\1/p' | awk '!seen[$0]++' >"$out/order"
     while read -r file; do
         # Debian 13 compresses its modules; the virtual machine would take long to unpack them.
@@ -131,13 +131,17 @@ done
 command -v qemu-system-x86_64 >/dev/null || fail "no qemu-system-x86_64 (make deps)"
 mkdir -p "$out"
 make -s -j"$(nproc)" all "${binaries[@]}" || fail "build"
-fetch_kernel
-version=$(basename "$out"/kernel/boot/vmlinuz-*)
-version=${version#vmlinuz-}
+if [ -n "${LAB_VM_SYSTEM:-}" ]; then
+    kernel=$(test/cluster/machines/vm_disk.sh kernel) || fail "no kernel of $LAB_VM_SYSTEM"
+else
+    kernel=$out/kernel
+    fetch_kernel
+fi
+version=$(ls "$kernel/lib/modules")
 make_initramfs "$version"
 echo "vm: Linux $version, initramfs $(($(stat -c %s "$out/initramfs") >> 20)) MB: ${tests[*]}"
 timeout "$wait_s" qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 1 -m 768 \
-    -kernel "$out/kernel/boot/vmlinuz-$version" -initrd "$out/initramfs" -nographic -no-reboot \
+    -kernel "$(find "$kernel" -type f -name 'vmlinuz*' -size +1M)" -initrd "$out/initramfs" -nographic -no-reboot \
     -nic none -monitor none -serial stdio \
     -append "console=ttyS0 quiet panic=-1 mitigations=off nokaslr tsc=reliable no_timer_check random.trust_cpu=on" \
     </dev/null 2>&1 | sed -u 's/\r//g; s/\x1b\[[0-9;?]*[A-Za-z]//g; s/\x1bc//g' | tee "$out/log"

@@ -255,6 +255,30 @@ static void clear_packets_do_not_come_in(void)
     EXPECT(netns_sh(stranger, "ip link del vx") == 0, "%s", "vx");
 }
 
+/* Linux 7.2 spreads the flows over two source ports, and a device remembers the route of the first
+ * packet after each change of the host's routes. */
+static void every_flow_is_encrypted(void)
+{
+    struct capture c;
+
+    begin_all("key=1/7 send=1");
+    all_reach();
+    capture_start(&c, h.underlay_ns, VNI, PORTS);
+    for (uint16_t port = 7000; port < 7016; port++) {
+        struct stream s;
+
+        EXPECT(netns_sh(h.hosts[0].ns, "ip route flush cache") == 0, "%s", "flush");
+        stream_start(&s, &(struct stream_path){ tasks[0]->ns, tasks[1]->ns, "10.10.1.6", port },
+                     10);
+        for (int i = 0; i < 200 && s.counts->taken == 0; i++)
+            (void)usleep(50000);
+        struct stream_counts n = stream_stop(&s);
+        EXPECT(n.taken > 0, "none of %u arrived at port %u", n.sent, port);
+    }
+    (void)captured(&c);
+    EXPECT(differences(1)[0] == '\0', "%s", differences(1));
+}
+
 struct damage {
     const char *backend, *command, *told;
 };
@@ -264,6 +288,10 @@ static const struct damage damages[] = {
     { "wireguard", "ip addr flush dev skw1001b", "address 169.254.63.1/32 dev skw1001b" },
     { "wireguard", "ip rule del pref 5200", "rule" },
     { "wireguard", "ip rule del pref 5201", "prohibit missing" },
+    { "wireguard", /* as 0.5.0 wrote it */
+      "ip rule del pref 5201; "
+      "ip rule add pref 5201 iif lo ipproto 17 sport 51822 dport 51822 prohibit protocol 79",
+      "prohibit" },
     { "wireguard", "ip route flush table 1577062401", "route 0.0.0.0/0 dev skw1001b" },
     { "wireguard", "ip rule del pref 5200; ip rule del pref 5201", "prohibit missing" },
     { "esp", "ip xfrm state flush", "esp" },
@@ -566,6 +594,7 @@ static const struct {
     { "traffic_is_encrypted", traffic_is_encrypted },
     { "without_the_keys", without_the_keys },
     { "clear_packets_do_not_come_in", clear_packets_do_not_come_in },
+    { "every_flow_is_encrypted", every_flow_is_encrypted },
     { "it_fails_closed_and_heals", it_fails_closed_and_heals },
     { "rotation_loses_nothing", rotation_loses_nothing },
     { "the_proxy_path_is_encrypted", the_proxy_path_is_encrypted },

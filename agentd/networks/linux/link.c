@@ -33,7 +33,7 @@ static void read_vxlan(const struct nlattr *data, struct link *l)
     if (nl_copy(nl_inner(data, IFLA_VXLAN_PORT_RANGE), &range, sizeof(range))) {
         uint16_t low = __builtin_bswap16(range.low), high = __builtin_bswap16(range.high);
 
-        l->source_port = high == low + 1 ? low : 0; /* the kernel excludes the upper bound */
+        l->source_port = high == low + 1 ? low : 0;
     }
 }
 
@@ -185,6 +185,7 @@ void link_put_vxlan(struct nl *n, const struct link_vxlan *v, uint32_t tag)
     struct nlattr *data = mnl_attr_nest_start(h, IFLA_INFO_DATA);
     mnl_attr_put_u32(h, IFLA_VXLAN_ID, v->vni);
     mnl_attr_put_u16(h, IFLA_VXLAN_PORT, __builtin_bswap16(v->port));
+    /* The kernel ignores a narrower range. Linux 6 sends from its lower port, and 7.2 from both. */
     if (v->same_port) {
         const struct ifla_vxlan_port_range range = {
             .low = __builtin_bswap16(v->port), .high = __builtin_bswap16((uint16_t)(v->port + 1))

@@ -58,6 +58,8 @@ static int compare_policies(const void *a, const void *b)
 
     if (order == 0)
         order = ip_compare(&x->from, &y->from);
+    if (order == 0)
+        order = (int)x->from_next - (int)y->from_next;
     return order != 0 ? order : (int)x->port - (int)y->port;
 }
 
@@ -125,6 +127,7 @@ static void on_policy(void *ctx, const struct nlmsghdr *h)
     struct xfrm_policy *p = xfrm_add_policy(r->set);
 
     p->port = ntohs(info->sel.dport);
+    p->from_next = ntohs(info->sel.sport) == p->port + 1;
     if (blocks)
         return;
     p->from = ip_from_v4(&info->sel.saddr.a4);
@@ -224,7 +227,7 @@ static struct xfrm_selector selector_of(const struct xfrm_policy *p)
 {
     return (struct xfrm_selector){ .daddr = address_of(&p->to),
                                    .saddr = address_of(&p->from),
-                                   .sport = htons(p->port),
+                                   .sport = htons((uint16_t)(p->port + p->from_next)),
                                    .sport_mask = 0xffff,
                                    .dport = htons(p->port),
                                    .dport_mask = 0xffff,

@@ -28,6 +28,7 @@ struct xfrm_sa {
 struct xfrm_policy {
     struct ip from, to; /* family 0: any, and the policy blocks */
     uint16_t port;      /* UDP, source and destination */
+    bool from_next;     /* the source is the next port instead */
     uint32_t spi;       /* of the association to send by */
 };
 

@@ -4,7 +4,9 @@
 #include "agentd/networks/overlay/encrypt_internal.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "agentd/networks/linux/pairs.h"
 #include "common/random.h"
@@ -124,6 +126,23 @@ static void add_peer(const struct encrypt *x, struct encrypted_network *s,
     };
 }
 
+/* Repeats each policy for VXLAN's second source port, which Linux 7 uses. Older kernels get none,
+ * because an agent of 0.5.0 would take them for duplicates and remove the first ones. Should such a
+ * kernel use that port, drop_clear() still stops the packets. */
+static void cover_next_port(struct xfrm_set *set)
+{
+    struct utsname kernel;
+
+    if (uname(&kernel) == 0 && strtol(kernel.release, NULL, 10) < 7)
+        return;
+    for (size_t i = 0, count = set->policy_count; i < count; i++) {
+        struct xfrm_policy twin = set->policies[i];
+
+        twin.from_next = true;
+        *xfrm_add_policy(set) = twin;
+    }
+}
+
 static int want_esp(struct encrypt *x, struct encrypted_network *s, struct err *e)
 {
     int rc = instance(x, INSTANCE_MARK, e);
@@ -132,6 +151,7 @@ static int want_esp(struct encrypt *x, struct encrypted_network *s, struct err *
     xfrm_add_policy(&s->esp)->port = s->port; /* blocks packets that no other policy takes */
     for (size_t i = 0; rc == 0 && i < s->plan->peer_count; i++)
         add_peer(x, s, &s->plan->peers[i]);
+    cover_next_port(&s->esp);
     xfrm_sort(&s->esp);
     return rc;
 }

@@ -55,8 +55,8 @@ struct object {
     uint32_t table;           /* route, rule; rule: 0 = prohibits */
     uint32_t preference;      /* rule; route: its metric */
     uint32_t mark, mark_mask; /* rule */
-    uint32_t port;            /* rule: matches UDP that this host sends from port to port */
-    uint8_t key[16];          /* address, destination, source; FDB: MAC in the first six */
+    uint32_t port;   /* rule: matches UDP that this host sends to this port, from it or the next */
+    uint8_t key[16]; /* address, destination, source; FDB: MAC in the first six */
     /* The value, which can be replaced. Rules have none. */
     uint32_t out;   /* route: device, 0 = unreachable */
     uint8_t mac[6]; /* neighbour */

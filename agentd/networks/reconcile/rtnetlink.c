@@ -123,6 +123,7 @@ static void put_route(const struct reconcile *r, const struct object *x, bool ad
 static void put_rule(const struct reconcile *r, const struct object *x, bool add, uint32_t tag)
 {
     const struct fib_rule_port_range port = { (uint16_t)x->port, (uint16_t)x->port };
+    const struct fib_rule_port_range source = { port.start, (uint16_t)(port.start + 1) };
     struct fib_rule_hdr m = { .family = af(x->family), .src_len = x->prefix };
 
     if (add)
@@ -146,7 +147,7 @@ static void put_rule(const struct reconcile *r, const struct object *x, bool add
         return;
     mnl_attr_put(h, FRA_DPORT_RANGE, sizeof(port), &port);
     if (add) {
-        mnl_attr_put(h, FRA_SPORT_RANGE, sizeof(port), &port);
+        mnl_attr_put(h, FRA_SPORT_RANGE, sizeof(source), &source);
         mnl_attr_put_u8(h, FRA_IP_PROTO, IPPROTO_UDP);
         mnl_attr_put_strz(h, FRA_IIFNAME, "lo"); /* packets that this host itself sends */
     }
@@ -290,8 +291,9 @@ static bool is_foreign(const struct fib_rule_hdr *m, const struct nlattr *const 
     (void)nl_copy(a[FRA_IP_PROTO], &transport, sizeof(transport));
     return m->dst_len != 0 || m->tos != 0 || (m->flags & FIB_RULE_INVERT) != 0 ||
            m->action != (m->table != 0 ? FR_ACT_TO_TBL : FR_ACT_PROHIBIT) ||
-           from.start != to.start || from.end != to.end || to.start != to.end ||
-           transport != (to.start != 0 ? IPPROTO_UDP : 0) || local != (to.start != 0) ||
+           from.start != to.start || from.end != (to.end != 0 ? to.end + 1 : 0) ||
+           to.start != to.end || transport != (to.start != 0 ? IPPROTO_UDP : 0) ||
+           local != (to.start != 0) ||
            (local && strcmp(mnl_attr_get_str(a[FRA_IIFNAME]), "lo") != 0);
 }
 

@@ -3,6 +3,7 @@
 # is the system of empty_disk.sh. That of a `node` has Docker and this checkout's package, with the daemons enabled.
 # A `rented` machine is an empty one of Debian testing with Ubuntu's traits (rented.sh).
 #   vm_disk.sh empty|node|rented [debian12|debian13|debian14]      the default is LAB_VM_SYSTEM, or else this machine's system
+#   vm_disk.sh kernel [SYSTEM]                                     prints the folder of the unpacked kernel instead
 # The engine's folder has the images of the archives in LAB_VM_IMAGES, which an emulated processor would take minutes to load.
 # The folder stays in SKEP_LAB_CACHE until a file that it is made from changes. Removing that cache brings a newer kernel.
 set -euo pipefail
@@ -180,6 +181,11 @@ folder=$cache/disk-$kind-$system-$store-$(cat "${inputs[@]}" | sha256sum | cut -
 mkdir -p "$cache"
 exec 9>"$cache/lock"
 flock 9
+if [ "$kind" = kernel ]; then
+    [ -d "$kernel" ] || fetch_kernel >&2
+    echo "$kernel"
+    exit
+fi
 if [ ! -e "$folder" ]; then
     echo "lab: making the disk of a virtual machine in $cache" >&2
     rm -rf "$cache"/work.* # of builds that were killed

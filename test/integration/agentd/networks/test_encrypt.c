@@ -85,7 +85,7 @@ static bool rules_are_back(void *ctx)
 {
     (void)ctx;
     return netns_sh(h.hosts[0].ns, "nft list table ip skep-encrypt 2>/dev/null | "
-                                   "grep -q 'sport 51822 .*dport 51822 drop'") == 0;
+                                   "grep -q 'sport 51822-51823 .*dport 51822 drop'") == 0;
 }
 
 /* Waits for the stream's processes to count, without letting the agents repair their rules. */
