@@ -7,7 +7,7 @@ PRIVATE=10.200.0 FAR_AWAY=2001:db8:ffff::1 HOSTS=(m1 m2 m3)
 . "$here/lib/manual.sh"
 
 rented_down() {
-    xargs -a "$MACHINES/provider.pid" kill 2>/dev/null
+    cat "$MACHINES"/{provider,far}.pid 2>/dev/null | xargs -r kill
     manual_down
 }
 
@@ -17,8 +17,12 @@ link set lo up
 link add br1 mtu $MACHINE_PRIVATE_MTU up type bridge
 address add $PRIVATE.254/24 dev br1
 address add 2001:db8:1::fe/64 dev br0 nodad
-address add $FAR_AWAY/128 dev lo
+address add $FAR_AWAY/128 dev lo nodad
 END
+    echo far away | install -D /dev/stdin "$MACHINES/far/index.html"
+    ip netns exec "$NETS-switch" busybox httpd -f -p "[$FAR_AWAY]:80" -h "$MACHINES/far" >/dev/null 2>&1 &
+    echo $! >"$MACHINES/far.pid"
+    disown
     in_switch dnsmasq --conf-file=/dev/null --port=0 --leasefile-ro --no-ping --pid-file="$MACHINES/provider.pid" \
         --dhcp-range=$PRIVATE.0,static --dhcp-option={option:router,option:mtu\,$MACHINE_PRIVATE_MTU} \
         --dhcp-host=02:00:00:00:01:0{1\,$PRIVATE.1,2\,$PRIVATE.2,3\,$PRIVATE.3} \

@@ -4,7 +4,7 @@
 # it copies the machine's own files from /seed. The kernel's command line sets `address` and `gateway`.
 set -e
 /bin/busybox --install -s /bin
-mkdir -p /dev /new
+mkdir -p /dev /new /debug
 mount -t devtmpfs devtmpfs /dev
 while read -r module; do insmod "/modules/$module"; done </modules/order
 mount -t ext4 -o noinit_itable /dev/vda /new
@@ -20,5 +20,8 @@ if [ ! -d /new/etc/netplan ]; then
     ip link set eth0 up
     ip route add default via "${gateway:?}"
 fi
-umount /dev
+# An emulated processor gets little done in the usual time slice.
+mount -t debugfs debugfs /debug
+[ ! -e /debug/sched/base_slice_ns ] || echo 20000000 >/debug/sched/base_slice_ns
+umount /dev /debug
 exec switch_root /new /usr/bin/env -i /sbin/init

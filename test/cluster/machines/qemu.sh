@@ -9,6 +9,8 @@ QEMU_OPTIONS=(-accel 'tcg,tb-size=512' -cpu 'qemu64,+ssse3,+sse4.1,+sse4.2,+popc
 # These spare the emulator work, and keep the kernel from taking a busy machine for a broken one.
 KERNEL_OPTIONS='console=ttyS0 quiet panic=-1 mitigations=off nokaslr norandmaps init_on_alloc=0 tsc=reliable no_timer_check'
 KERNEL_OPTIONS+=' nosoftlockup cryptomgr.notests rcupdate.rcu_cpu_stall_suppress=1 audit=0 systemd.log_level=notice systemd.show_status=no'
+# With precise timers, Linux 7 switches between processes a thousand times a second, and each switch empties the emulator's caches.
+KERNEL_OPTIONS+=' highres=off'
 # The kernel writes data back by itself after 30 s. That would hide a missing flush on a machine that is twenty times slower.
 KERNEL_OPTIONS+=' sysctl.vm.dirty_expire_centisecs=60000 sysctl.vm.dirty_background_ratio=15'
 

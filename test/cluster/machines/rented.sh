@@ -5,7 +5,8 @@ set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 
 apt-get -qq update
-apt-get -qq install --no-install-recommends netplan.io udev kmod systemd-resolved ufw apparmor multipath-tools sudo-rs docker.io docker-cli
+apt-get -qq install --no-install-recommends netplan.io udev kmod systemd-resolved ufw apparmor multipath-tools sudo-rs docker.io docker-cli \
+    ca-certificates curl e2fsprogs python3-apt rsync
 apt-get clean
 systemctl enable systemd-networkd systemd-resolved multipathd ufw apparmor
 

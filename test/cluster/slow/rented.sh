@@ -28,7 +28,8 @@ prepare_project() {
     echo "$MACHINES/shop" >"$MACHINES/workstation.folder"
     sed -i 's/^x-skep: .*/x-skep: {mirror: 300M}/; s/# x-skep: {https:/x-skep: {https:/; /^networks:/,$s/^  front:/& {enable_ipv6: true}/' \
         "$MACHINES/shop/compose.yaml"
-    # An emulated host is slow.
+    # An emulated host is slow. This engine takes seconds to start one health check.
+    sed -i 's/ interval: 30s/ interval: 5m/; s/start_interval: 1s/start_interval: 15s/' "$MACHINES/shop/compose.yaml"
     printf '%s\n' 'skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}' 'skep_check_seconds: 600' 'skep_ready_seconds: 600' \
         >>"$context/group_vars/all.yml"
     [ -z "${PROOF_PUBLIC:-}" ] || return 0
@@ -64,8 +65,7 @@ open_shop() {
     mkdir "$orders" && customers_start opening "$NET".{1,2,3} "$FLOATING"
 }
 
-# The S3 server's metrics are the one page that the provider's side serves by IPv6.
-reaches_ipv6() { ctl exec "$1" wget -q -T 20 -O /dev/null "http://[$FAR_AWAY]:9327/metrics"; }
+reaches_ipv6() { ctl exec "$1" wget -q -O /dev/null "http://[$FAR_AWAY]/"; }
 
 # Each task of the front sends full packets to each task of the API, of which at least one is on another host.
 carries_full_packets() {
@@ -84,6 +84,7 @@ is_whole() {
     eventually 5 "a task reaches the outside by IPv6" reaches_ipv6 shop_front.1
     check "a task resolves an outside name through systemd-resolved" ctl exec shop_front.1 getent hosts shop.example.com
     check "full packets pass between the hosts" carries_full_packets
+    eventually 10 "every path of every network works" ctl network check
 }
 
 # goes_unnoticed PERIOD COMMAND: all hosts run it at once, as unattended upgrades would.
