@@ -143,7 +143,7 @@ echo "vm: Linux $version, initramfs $(($(stat -c %s "$out/initramfs") >> 20)) MB
 timeout "$wait_s" qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 1 -m 768 \
     -kernel "$(find "$kernel" -type f -name 'vmlinuz*' -size +1M)" -initrd "$out/initramfs" -nographic -no-reboot \
     -nic none -monitor none -serial stdio \
-    -append "console=ttyS0 quiet panic=-1 mitigations=off nokaslr tsc=reliable no_timer_check random.trust_cpu=on" \
+    -append "console=ttyS0 quiet panic=-1 mitigations=off nokaslr${LAB_VM_SYSTEM:+ highres=off} tsc=reliable no_timer_check random.trust_cpu=on" \
     </dev/null 2>&1 | sed -u 's/\r//g; s/\x1b\[[0-9;?]*[A-Za-z]//g; s/\x1bc//g' | tee "$out/log"
 rc=${PIPESTATUS[0]}
 [ "$rc" -ne 124 ] || fail "not done after $wait_s s"

@@ -13,7 +13,7 @@
 . "$here/lib/rented.sh"
 . "$here/lib/backups.sh"
 . "$here/lib/mirror.sh"
-CLIENT_ADDRESS=$MACHINE_GATEWAY FLOATING=$NET.50
+CLIENT_ADDRESS=$MACHINE_GATEWAY FLOATING=$NET.50 SHOP_VM_RATE=20/m
 orders=$MACHINES/orders mirror=shop shop_url=https://shop.example.com
 trap 'customers_stop; s3_kill 2>/dev/null; rented_down; rm -rf "$outside"' EXIT
 
