@@ -161,8 +161,8 @@ static int add_rules(const struct encrypt *x, const struct encrypted_network *s,
     char match[96], to[32], a[ENCRYPT_DEVICE_BYTES], b[ENCRYPT_DEVICE_BYTES];
     CLEANUP_FREE char *leave = NULL, *arrive = NULL;
 
-    (void)snprintf(match, sizeof(match), "udp sport %u-%u udp dport %u", s->port, s->port + 1U,
-                   s->port);
+    (void)snprintf(match, sizeof(match), "udp sport %u-%u udp dport %u", s->port,
+                   MIN(s->port + 1U, 65535U), s->port);
     (void)snprintf(to, sizeof(to), "udp dport %u", s->port); /* VXLAN accepts any source port */
     encrypt_device(s->vni, 0, a);
     encrypt_device(s->vni, 1, b);

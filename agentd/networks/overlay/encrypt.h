@@ -1,6 +1,7 @@
 /* Encrypts networks. The VXLAN of an encrypted network has a UDP port of its own, source and
  * destination. The host sends packets from that port to that port through WireGuard where the
- * kernel has it, else through ESP.
+ * kernel has it, else through ESP. Linux 7.2 also sends from the next port, so a match on the
+ * source port takes in both.
  *
  *   WireGuard: rule udp, port to port -> table of the network -> device skw<VNI><a|b>, which has
  *              each node's VXLAN address behind a peer. A second rule prohibits packets that have

@@ -1,6 +1,6 @@
 /* Carries an encrypted network's VXLAN in ESP, transport mode: one security association (SA) per
- * epoch of keys and direction between two nodes, and one policy per peer that names the SA to send
- * by. */
+ * epoch of keys and direction between two nodes, and for each peer and source port a policy that
+ * names the SA to send by. */
 #include "agentd/networks/overlay/encrypt_internal.h"
 
 #include <inttypes.h>

@@ -158,7 +158,8 @@ static void rule_format(const struct object *x, const struct text *t, char ret[O
     char condition[80], action[24] = "prohibit";
 
     if (x->port != 0)
-        (void)snprintf(condition, sizeof(condition), "sport %u dport %u", x->port, x->port);
+        (void)snprintf(condition, sizeof(condition), "sport %u dport %u%s", x->port, x->port,
+                       x->foreign ? " (other conditions)" : "");
     else if (x->mark_mask != 0)
         (void)snprintf(condition, sizeof(condition), "fwmark 0x%x/0x%x", x->mark, x->mark_mask);
     else

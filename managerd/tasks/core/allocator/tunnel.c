@@ -84,7 +84,8 @@ uint32_t tunnel_choose(struct allocator *a, char *reason)
 
     if (a->taken_ports == NULL)
         a->taken_ports = find_taken(a);
-    for (uint32_t port = first; port + ENCRYPTION_BLOCK_PORTS - 1 <= UINT16_MAX;
+    /* A routing rule also names the port after the block, and cannot name 65535. */
+    for (uint32_t port = first; port + ENCRYPTION_BLOCK_PORTS < UINT16_MAX;
          port += ENCRYPTION_BLOCK_PORTS) {
         if (is_free(a->taken_ports, port)) {
             add_ports(a->taken_ports, port, ENCRYPTION_BLOCK_PORTS);
