@@ -394,12 +394,16 @@ static void add_entrance(struct why_answer *w, const Skep__ProblemListResponse *
     for (size_t i = 0; i < list->n_open; i++) {
         const Skep__Problem *p = list->open[i];
 
-        if (p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL &&
-            strncmp(p->code, "floating-", strlen("floating-")) == 0)
-            why_append(w,
-                       why_add(w, "Entrance", WHY_FAILED,
-                               arena_printf(w->a, "the cluster %s", p->summary)),
-                       "%s", p->detail);
+        if (p->severity != SKEP__PROBLEM__SEVERITY__CRITICAL ||
+            strncmp(p->code, "floating-", strlen("floating-")) != 0)
+            continue;
+        /* While a hook fails, the former holder may serve all visitors. */
+        bool fails = strcmp(p->code, "floating-address-unserved") == 0;
+
+        w->caveat = arena_printf(w->a, "the cluster %s", p->summary);
+        w->suspected = !fails && (w->suspected || w->status <= WHY_OK);
+        why_append(w, why_add(w, "Entrance", fails ? WHY_FAILED : WHY_NOTE, w->caveat), "%s",
+                   p->detail);
     }
     for (size_t i = 0; w->caveat == NULL && i < list->n_floating; i++) {
         if (!list->floating[i]->arrived)

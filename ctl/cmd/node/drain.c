@@ -167,7 +167,8 @@ static int wait_for_address(struct follower *f, const struct drain_status *d,
                             const Skep__FloatingAddress *address, struct arena *a)
 {
     const char *node = node_name(d->node), *text = floating_text(a, address);
-    bool stays = strcmp(address->node_id, d->node->id) == 0, fails = address->hook_error[0] != '\0';
+    bool stays = address->node_id[0] == '\0' || strcmp(address->node_id, d->node->id) == 0;
+    bool fails = address->hook_error[0] != '\0';
 
     if (f->address_ms == 0) {
         f->address_ms = client_now_ms(f->c->client);

@@ -139,6 +139,8 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
     for (size_t i = 0; i < cluster->n_floating; i++) {
         Skep__FloatingAddress *f = arena_dup(env->arena, cluster->floating[i], sizeof(*f));
 
+        if (f->arrived && !same_hook) /* the provider has left that host */
+            f->former_node_id = (char *)"";
         f->arrived &= same_hook;
         f->hook_error = (char *)"";
         cluster->floating[i] = f;

@@ -103,7 +103,7 @@ size_t floating_assignments(struct arena *a, const struct store *s, const char *
             one->role = ROLE(KEEP);
         /* A boot has taken the address from the host to which the provider still routes. */
         if (is_former && floating_awaits_hook(s, record) &&
-            !floating_is_on(former, record->address))
+            !floating_is_on(former, record->address) && floating_owner(s, record->address) == NULL)
             one->role = ROLE(HOLD);
         if (record->arrived || floating_is_on_trial(s, record))
             one->holder_id = record->node_id;

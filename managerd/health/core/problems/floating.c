@@ -108,7 +108,6 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
                                    "%sNo %shost can take the floating address%s", holder,
                                    holder[0] != '\0' ? "other " : "", reasons(s, f, has_routes));
     const Skep__Node *node = store_node(s->store, f->node_id);
-    const Skep__FloatingStatus *status = floating_status(node, f->address);
     const Skep__FloatingAddress *stored = floating_find(s->store, f->address);
     bool is_checked = false;
 
@@ -117,6 +116,10 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
         is_checked |= floating_status((const Skep__Node *)o, f->address) != NULL;
     if (node == NULL && floating_lacks_reports(s->store, f->address)) /* a probe takes a second */
         is_checked = false;
+    if (node == NULL && floating_is_served_by(store_node(s->store, f->former_node_id), f->address))
+        node = store_node(s->store, f->former_node_id);
+    const Skep__FloatingStatus *status = floating_status(node, f->address);
+
     if (node_is_ready(node) && node_is_drained(node) && status != NULL && status->error[0] == '\0')
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING; /* it still serves */
     else if (stored == NULL ||

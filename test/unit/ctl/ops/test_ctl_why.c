@@ -543,6 +543,8 @@ TEST(a_service_whose_visitors_may_not_arrive_is_not_said_to_work)
     facts.problems = list;
     expect("ok", "web works");
     spec_set(&web->spec->base, &fx.arena, "https.routes[0]=a.test:80");
+    expect("ok", "may have a problem");
+    spec_set(&list->base, &fx.arena, "open[0].code=floating-address-unserved");
     expect("failed", "unpaid");
     list->open[0]->severity = SKEP__PROBLEM__SEVERITY__WARNING;
     expect("ok", "web works");
