@@ -158,8 +158,8 @@ build() {
     [ -d "$kernel" ] || fetch_kernel
     if [ "$kind" = node ]; then
         package=("$(make_package)")
-        # shellcheck disable=SC2046 # the package's libraries, without their versions
-        in_root deploy/deps.sh "${NODE_PACKAGES[@]}" $(dpkg-deb -f "${package[0]}" Depends | sed 's/([^)]*)//g; s/,/ /g')
+        # shellcheck disable=SC2046 # the package's libraries, without their versions and alternatives
+        in_root deploy/deps.sh "${NODE_PACKAGES[@]}" $(dpkg-deb -f "${package[0]}" Depends | sed 's/([^)]*)//g; s/|[^,]*//g; s/,/ /g')
         tree=$(in_root)
     else
         tree=$("$here/empty_disk.sh" "$system")
