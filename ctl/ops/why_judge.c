@@ -399,11 +399,12 @@ static void add_entrance(struct why_answer *w, const Skep__ProblemListResponse *
             continue;
         /* While a hook fails, the former holder may serve all visitors. */
         bool fails = strcmp(p->code, "floating-address-unserved") == 0;
+        const char *text = arena_printf(w->a, "the cluster %s", p->summary);
 
-        w->caveat = arena_printf(w->a, "the cluster %s", p->summary);
+        if (!w->suspected)
+            w->caveat = text;
         w->suspected = !fails && (w->suspected || w->status <= WHY_OK);
-        why_append(w, why_add(w, "Entrance", fails ? WHY_FAILED : WHY_NOTE, w->caveat), "%s",
-                   p->detail);
+        why_append(w, why_add(w, "Entrance", fails ? WHY_FAILED : WHY_NOTE, text), "%s", p->detail);
     }
     for (size_t i = 0; w->caveat == NULL && i < list->n_floating; i++) {
         if (!list->floating[i]->arrived)

@@ -129,6 +129,7 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
 
     if (next == NULL || next->hook[0] == '\0' || cluster->n_floating == 0)
         return;
+    bool had_hook = floating_settings(env->core->store)->hook[0] != '\0';
     bool same_hook = strcmp(next->hook, floating_settings(env->core->store)->hook) == 0;
 
     if (same_hook && message_equal(&next->base, &floating_settings(env->core->store)->base) &&
@@ -139,8 +140,8 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
     for (size_t i = 0; i < cluster->n_floating; i++) {
         Skep__FloatingAddress *f = arena_dup(env->arena, cluster->floating[i], sizeof(*f));
 
-        if (f->arrived && !same_hook) /* the provider has left that host */
-            f->former_node_id = (char *)"";
+        if (f->arrived && !same_hook) /* only a hook shows that the provider routes there */
+            f->former_node_id = had_hook ? f->node_id : (char *)"";
         f->arrived &= same_hook;
         f->hook_error = (char *)"";
         cluster->floating[i] = f;

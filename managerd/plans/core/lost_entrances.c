@@ -65,9 +65,8 @@ static void add_floating(struct loss *l)
         const Skep__FloatingAddress *next = placed[i], *now = floating_find(s, next->address);
         Skep__LostEntrance *entrance = add(l, next->address, now != NULL ? now->hostname : "");
         bool awaits_hook = floating_awaits_hook(s, next);
-        const char *routed = next->former_node_id[0] != '\0' ? next->former_node_id : next->node_id;
         bool is_stuck = awaits_hook && next->hook_error[0] != '\0' &&
-                        !floating_is_served_by(store_node(s, routed), next->address);
+                        !floating_is_served_by(store_node(s, next->former_node_id), next->address);
 
         entrance->next_hostname = arena_strdup(l->arena, next->hostname);
         /* A holder that is not ready keeps the address only because no other host can take it. */

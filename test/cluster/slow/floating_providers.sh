@@ -36,7 +36,7 @@ check "the provider refuses" lab cloud unpaid=1
 refuses "a drain fails with the cause" "unpaid bill" make_it drain --wait w1
 says "what-if knows where the visitors go" "$V4, so its visitors would FAIL" sh -c 'lab ctl node what-if w1 || true'
 check "the host is switched off all the same" shut_down w1
-refuses "the service is not said to work" "has a problem" ctl why web
+eventually 60 "the service is not said to work" fails_with "has a problem" ctl why web
 check "it boots" sh -c 'lab start w1 && lab cloud up && lab settle'
 check "and is active" make_it active w1
 eventually 30 "it serves the visitors again" serves $V4

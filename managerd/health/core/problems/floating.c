@@ -120,7 +120,8 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
         node = store_node(s->store, f->former_node_id);
     const Skep__FloatingStatus *status = floating_status(node, f->address);
 
-    if (node_is_ready(node) && node_is_drained(node) && status != NULL && status->error[0] == '\0')
+    if (node_is_ready(node) && node_is_drained(node) && status != NULL &&
+        status->error[0] == '\0' && visitors_fault(node, has_routes) == NULL)
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING; /* it still serves */
     else if (stored == NULL ||
              (!is_checked &&

@@ -401,11 +401,20 @@ TEST(another_hook_that_fails_leaves_the_visitors_at_the_holder)
     end_call("");
     ck_assert(record()->arrived);
     ck_assert_int_eq(set(SET V4 " floating.hook=other"), 0);
-    ck_assert_str_eq(record()->former_node_id, "");
+    ck_assert_str_eq(record()->former_node_id, "n2");
     ck_assert(calls());
     end_call("no");
     ck_assert_str_eq(record()->hook_error, "no");
     ck_assert_int_ne(fate_without("n3"), SKEP__LOST_ENTRANCE__FATE__STRANDED);
+}
+
+TEST(a_hook_that_has_never_succeeded_brings_no_visitors)
+{
+    ck_assert_int_eq(set(SET V4 " floating.hook=cloud"), 0);
+    ck_assert(calls());
+    end_call("no");
+    ck_assert_str_eq(record()->hook_error, "no");
+    ck_assert_int_eq(fate_without("n3"), SKEP__LOST_ENTRANCE__FATE__STRANDED);
 }
 
 TEST(a_second_address_calls_a_failed_hook_at_once)
