@@ -91,7 +91,7 @@ struct rule { /* packets that match all set conditions use the table first */
     uint32_t preference;
     struct ip source;
     uint32_t mark, mark_mask;
-    uint16_t port;  /* matches UDP that this host sends from port to port */
+    uint16_t port;  /* matches UDP that this host sends to this port, from it or the next */
     uint32_t table; /* 0: the packet is refused (prohibit) */
 };
 void objects_add_rule(struct objects *s, const struct rule *r);
