@@ -5,7 +5,7 @@ SHOP=$(cd "$here/../../deploy/examples/shop" && pwd)
 SHOP_IMAGES=(NGINX_IMAGE=nginx:lab POSTGRES_IMAGE=postgres:lab REDIS_IMAGE=redis:lab PYTHON_IMAGE=python:lab)
 export "${SHOP_IMAGES[@]}"
 # A health check takes an emulated processor some seconds, so the shop's own settings would leave it no time for anything else.
-SHOP_RARE_CHECKS='s/interval: 3s/interval: 30s/; s/timeout: 10s/timeout: 2m/; s/start_period: 60s/start_period: 10m/'
+SHOP_RARE_CHECKS='s/interval: 3s/interval: 30s/; s/start_interval: 1s/start_interval: 15s/; s/timeout: 10s/timeout: 2m/; s/start_period: 60s/start_period: 10m/'
 # Most tests would only wait for the verdict on each release. They enable the mirror's line as they need it.
 SHOP_UNPROTECTED='s/^x-skep: .*/# x-skep: {mirror: 1G}/'
 customers=()

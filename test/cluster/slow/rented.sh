@@ -29,7 +29,7 @@ prepare_project() {
     sed -i 's/^x-skep: .*/x-skep: {mirror: 300M}/; s/# x-skep: {https:/x-skep: {https:/; /^networks:/,$s/^  front:/& {enable_ipv6: true}/' \
         "$MACHINES/shop/compose.yaml"
     # An emulated host is slow. This engine takes seconds to start one health check, and the API's worker may need a minute.
-    sed -i 's/ interval: 30s/ interval: 5m/; s/start_interval: 1s/start_interval: 15s/
+    sed -i 's/ interval: 30s/ interval: 5m/
         s/^    PGHOST: db/&\n    GUNICORN_CMD_ARGS: --timeout 600/' "$MACHINES/shop/compose.yaml"
     printf '%s\n' 'skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}' 'skep_check_seconds: 600' 'skep_ready_seconds: 600' \
         >>"$context/group_vars/all.yml"
