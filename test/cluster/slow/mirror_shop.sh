@@ -24,13 +24,19 @@ others() { printf '%s\n' "${HOSTS[@]}" | grep -vxF "$1"; }
 # ---- clients -------------------------------------------------------------------------------------------
 
 # client_start NAME PAUSE COMMAND: repeats it. $1 is the time, and what it prints is an acknowledgement. Each of those
-# makes a line of NAME.log: when it was asked for, when it came, and its text. NAME.failed has the times of the other requests.
+# makes a line of NAME.log: when it was asked for, when it came, and its text.
+# Each other request makes a line of NAME.failed: the times of day at which it was sent and failed, its status, and its errors.
 client_start() {
     touch "$work/$1".{on,log,failed}
     lab exec client bash -c 'while [ -e "$0.on" ]; do
         sent=${EPOCHREALTIME/./}
-        answer=$(no_proxy="*" timeout 25 bash -c "$2" - "$sent") && [ "$answer" ] && echo "$sent ${EPOCHREALTIME/./} $answer" >>"$0.log" ||
-            echo "$sent" >>"$0.failed"
+        answer=$(no_proxy="*" timeout 25 bash -o pipefail -c "$2" - "$sent" 2>"$0.error")
+        status=$?
+        if [ $status -eq 0 ] && [ "$answer" ]; then
+            echo "$sent ${EPOCHREALTIME/./} $answer" >>"$0.log"
+        else
+            echo "sent $(date -ud "@${sent::-6}.${sent: -6}" +%T.%3N), failed $(date -u +%T.%3N), exit $status: $(paste -s "$0.error")" >>"$0.failed"
+        fi
         sleep "$1"
     done' "$work/$1" "$2" "$3" </dev/null >/dev/null 2>&1 &
 }
@@ -221,18 +227,29 @@ level() { ctl info --format '{{.Swarm.Cluster.FeatureLevel}}'; }
 level_exceeds() { [ "$(level)" -gt "$1" ]; }
 containers_and_mirror() { lab containers | sort && mirror_identity && active; }
 
+# explain_orders SINCE: prints the logs along an order's way, without the orders that succeeded.
+explain_orders() {
+    local service
+    for service in front api; do
+        echo "  -- the log of $service"
+        ctl service logs -t --since "$1" "shop_$service" 2>&1 | grep -vF '" 201 '
+    done
+    echo "  -- the log of the route"
+    ctl route logs --since "$1" 2>&1 | grep -vF '/orders 201 '
+}
+
 # The active host is second, so that the mirror's two hosts differ in their versions for a while.
 part_upgrade() {
-    local host before former_level hosts=("$(second)" "$(active)")
+    local host before former_level began hosts=("$(second)" "$(active)")
     hosts+=("$(others "${hosts[0]}" | grep -vxF "${hosts[1]}")")
-    before=$(containers_and_mirror) && former_level=$(level) && : >"$work/orders.failed" || return
+    before=$(containers_and_mirror) && former_level=$(level) && began=$(date -u +%FT%TZ) && : >"$work/orders.failed" || return
     for host in "${hosts[@]}"; do
         check "$host is upgraded ($(roles))" lab exec "$host" dpkg -i "$package" </dev/null && is_whole || return
     done
     eventually 30 "the feature level rises" level_exceeds "$former_level" && is_whole || return
     check "the new client deploys the same files" up --scale front=2 --no-build && is_whole || return
     same "the containers and the mirror are the same" "$before" "$(containers_and_mirror)"
-    prints_nothing "no order has failed" cat "$work/orders.failed"
+    prints_nothing "no order has failed" cat "$work/orders.failed" || { explain_orders "$began"; return 1; }
 }
 
 # ---- the project ---------------------------------------------------------------------------------------
