@@ -32,7 +32,7 @@ enum {
     CLIENTS_SOURCE_MAX = 16,
     CLIENT_IDLE_MS = 10000,
     ACCEPT_PAUSE_MS = 1000, /* after running out of descriptors */
-    AWAIT_MS = 2500,        /* wait for the managers' tables, then answer without them */
+    AWAIT_MS = 2500,        /* wait for the managers' tables, then forward without them */
     RESTART_MS = 30000,     /* after a restart, a name that is not found may only be late */
 };
 

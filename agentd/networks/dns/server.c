@@ -80,6 +80,12 @@ enum verdict dns_handle(struct dns *d, const struct incoming *in, struct dns_que
 
     if (answer_query(&r, answer, answer_max, ret_size) == ANSWER_FORWARD)
         return VERDICT_FORWARD;
+    /* A failure or a partial answer would be final, but a client repeats an unanswered query. */
+    if (!in->tcp && !tables_complete(d->tables) &&
+        loop_now_ms(d->loop) < in->listener->network->restarted_until_ms) {
+        d->stats.dropped++;
+        return VERDICT_DROP;
+    }
     d->stats.answered++;
     return VERDICT_REPLY;
 }

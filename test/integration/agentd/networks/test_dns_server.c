@@ -575,7 +575,7 @@ TEST(a_task_may_have_nobody_to_ask)
     ck_assert_int_eq(good.asked, 0);
 }
 
-TEST(nothing_is_denied_before_all_is_known)
+static void forget_tables(void)
 {
     struct dns_options o = { .resolv_conf = resolv_conf };
 
@@ -583,6 +583,11 @@ TEST(nothing_is_denied_before_all_is_known)
     tables_free(t);
     t = tables_new();
     d = dns_new(l, t, &o);
+}
+
+TEST(nothing_is_denied_before_all_is_known)
+{
+    forget_tables();
     ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0);
     ck_assert_str_eq(ask("web"), "SERVFAIL");
     ck_assert_str_eq(ask("nobody.example"), "SERVFAIL"); /* may be a network's name */
@@ -606,6 +611,38 @@ TEST(nothing_is_denied_right_after_a_restart)
     ck_assert(!wait_for(fd, SILENCE_TURNS));
     five.unknown = false;
     ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
+}
+
+static void restart_without_leader(void)
+{
+    forget_tables();
+    ck_assert_int_eq(dns_await(d, networks_id(&arena, "n1"), r1, &e), 0);
+    ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0); /* as after AWAIT_MS */
+}
+
+/* nginx answers 502 after a SERVFAIL, but repeats a query that gets no answer. */
+TEST(no_lookup_fails_while_a_restarted_agent_awaits_its_tables)
+{
+    static const char *const names[] = { "web", "tasks.web", "nobody.front", "many" };
+
+    restart_without_leader();
+    apply("complete\nmore\nnetwork n1 front 10.0.1.0/24\nservice s5 many dnsrr n1=");
+    CLEANUP_CLOSE int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM);
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        send_query(fd, (struct dns_text_query){ .name = names[i] });
+    ck_assert_msg(!wait_for(fd, SILENCE_TURNS), "%s", receive(fd, 0));
+    ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
+    apply(basic);
+    ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
+}
+
+TEST(lookups_fail_at_once_when_the_tables_stay_away)
+{
+    restart_without_leader();
+    for (uint64_t end_ms = loop_now_ms(l) + RESTART_MS; loop_now_ms(l) < end_ms;)
+        ck_assert_int_eq(loop_run_once(l, 1000, &e), 0);
+    ck_assert_str_eq(ask("web"), "SERVFAIL");
 }
 
 TEST(both_families_are_served)
