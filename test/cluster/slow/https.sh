@@ -179,7 +179,9 @@ holds "a reboot, through the other hosts" "$host"
 
 sleep $((SECONDS < first_order + RENEWAL_AGE_S ? first_order + RENEWAL_AGE_S - SECONDS : 0))
 eventually 40 "every host has renewed certificates" lacks "$first_serials" serials
-at_most "each renewal took one order" $((4 + 3 * ((SECONDS - first_order) / RENEWAL_AGE_S))) "$(lab acme orders)"
+# In the last sixth of its lifetime, the certificate of stale.test is ordered even without a DNS record.
+orders=$(lab acme orders) age=$((SECONDS - first_order))
+at_most "each renewal took one order" $((4 + 3 * (age / RENEWAL_AGE_S) + (age >= LAB_ACME_LIFETIME * 5 / 6))) "$orders"
 eventually 20 "why and status name the renewal that fails without a DNS record" reports chat stale.test
 lab acme dns stale.test m2
 eventually 40 "it succeeds when the record is back" route_is stale.test ready
