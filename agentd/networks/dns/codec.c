@@ -272,7 +272,7 @@ int dns_decode_lookup(const uint8_t *message, size_t size, uint16_t id, struct d
     if (size < DNS_HEADER_BYTES || get16(message) != id || (get16(message + 2) & FLAG_QR) == 0 ||
         get16(message + 4) != 1 || read_question(message, size, &at, &question) != 0)
         return -ERR_PROTO;
-    struct dns_lookup found = { .rcode = get16(message + 2) & 0xf,
+    struct dns_lookup found = { .rcode = dns_rcode_of(message),
                                 .incomplete = (get16(message + 2) & FLAG_TC) != 0 };
 
     for (unsigned left = get16(message + 6); left > 0; left--) {
@@ -306,6 +306,11 @@ static bool same_question(const uint8_t *a, const uint8_t *b, size_t size)
             return false;
     }
     return true;
+}
+
+enum dns_rcode dns_rcode_of(const uint8_t *message)
+{
+    return get16(message + 2) & 0xf;
 }
 
 static bool is_failure(unsigned rcode)

@@ -67,6 +67,9 @@ int dns_decode_query(const uint8_t *message, size_t size, struct dns_query *ret)
 int dns_decode_name(const uint8_t *message, size_t size, size_t *at, char *ret_name,
                     bool *ret_plain) MUST_CHECK;
 
+/* Reads the rcode of a message that has at least a header. */
+enum dns_rcode dns_rcode_of(const uint8_t *message);
+
 /* Checks an upstream server's answer; returns -ERR_PROTO when it does not belong to this question
  * and id. Walks through every record. Cuts off what libc ignores too: bytes after the last record,
  * damaged records outside the answer section, and, in a truncated answer, whatever is incomplete

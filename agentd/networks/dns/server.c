@@ -3,14 +3,17 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "agentd/networks/dns/internal.h"
+#include "agentd/networks/linux/conntrack.h"
 #include "agentd/networks/linux/netns.h"
 #include "common/assert.h"
 #include "common/log.h"
@@ -80,12 +83,6 @@ enum verdict dns_handle(struct dns *d, const struct incoming *in, struct dns_que
 
     if (answer_query(&r, answer, answer_max, ret_size) == ANSWER_FORWARD)
         return VERDICT_FORWARD;
-    /* A failure or a partial answer would be final, but a client repeats an unanswered query. */
-    if (!in->tcp && !tables_complete(d->tables) &&
-        loop_now_ms(d->loop) < in->listener->network->restarted_until_ms) {
-        d->stats.dropped++;
-        return VERDICT_DROP;
-    }
     d->stats.answered++;
     return VERDICT_REPLY;
 }
@@ -135,6 +132,28 @@ static void send_answers(struct dns *d, int fd, unsigned count)
     }
 }
 
+/* Tells whether a failure is withheld because the tables may only be late. Proxies such as nginx
+ * ask 127.0.0.11; they take SERVFAIL as final, but repeat an unanswered query. The C library asks
+ * the gateway, and needs the failure to go on to its search domains. */
+static bool should_ask_again(const struct listener *l, const union address *from)
+{
+    const struct dns *d = l->network->dns;
+
+    if (tables_complete(d->tables) || loop_now_ms(d->loop) >= l->network->restarted_until_ms ||
+        from->any.sa_family != AF_INET)
+        return false;
+    /* The router has translated the destination, so only connection tracking still knows it. */
+    const union address to = address_of(&ENGINE_RESOLVER, DNS_PORT);
+    const struct conntrack_flow f = { .protocol = IPPROTO_UDP,
+                                      .source = ntohl(from->v4.sin_addr.s_addr),
+                                      .source_port = ntohs(from->v4.sin_port),
+                                      .destination = ntohl(to.v4.sin_addr.s_addr),
+                                      .destination_port = DNS_PORT };
+    CLEANUP_CLOSE int ns = ioctl(l->udp, SIOCGSKNS);
+
+    return ns >= 0 && conntrack_has(ns, &f);
+}
+
 static void handle_datagram(struct dns *d, struct listener *l, unsigned i, unsigned *answers)
 {
     struct udp_batch *b = &d->batch;
@@ -159,7 +178,11 @@ static void handle_datagram(struct dns *d, struct listener *l, unsigned i, unsig
             return;
         v = refuse(d, &q, DNS_SERVFAIL, b->answers[i], &size);
     }
-    if (v == VERDICT_REPLY)
+    if (v != VERDICT_REPLY)
+        return;
+    if (dns_rcode_of(b->answers[i]) == DNS_SERVFAIL && should_ask_again(l, &b->from[i]))
+        d->stats.dropped++;
+    else
         queue_answer(b, answers, i, size);
 }
 

@@ -98,6 +98,39 @@ static void on_connection(void *ctx, const struct nlmsghdr *m)
         keep(s, reply, nl_number(nl_attribute(m, sizeof(struct nfgenmsg), CTA_ID)));
 }
 
+static void on_found(void *ctx, const struct nlmsghdr *m)
+{
+    *(bool *)ctx = m != NULL;
+}
+
+bool conntrack_has(int ns, const struct conntrack_flow *f)
+{
+    const struct nfgenmsg head = { .nfgen_family = AF_INET, .version = NFNETLINK_V0 };
+    struct nl netfilter = NL_CLOSED;
+    struct nl_request r;
+    bool found = false;
+    struct nlmsghdr *m =
+        nl_request(&r, NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, 0, &head, sizeof(head));
+    struct nlattr *tuple = mnl_attr_nest_start(m, CTA_TUPLE_ORIG);
+    struct nlattr *part = mnl_attr_nest_start(m, CTA_TUPLE_IP);
+
+    mnl_attr_put_u32(m, CTA_IP_V4_SRC, htonl(f->source));
+    mnl_attr_put_u32(m, CTA_IP_V4_DST, htonl(f->destination));
+    mnl_attr_nest_end(m, part);
+    part = mnl_attr_nest_start(m, CTA_TUPLE_PROTO);
+    mnl_attr_put_u8(m, CTA_PROTO_NUM, f->protocol);
+    mnl_attr_put_u16(m, CTA_PROTO_SRC_PORT, htons(f->source_port));
+    mnl_attr_put_u16(m, CTA_PROTO_DST_PORT, htons(f->destination_port));
+    mnl_attr_nest_end(m, part);
+    mnl_attr_nest_end(m, tuple);
+    if (nl_open(&netfilter, NETLINK_NETFILTER, ns, NULL) < 0)
+        return false;
+    int rc = nl_ask(&netfilter, &r, on_found, &found, NULL);
+
+    nl_close(&netfilter);
+    return rc == 0 && found;
+}
+
 /* Connections in close_wait (one side has closed, RFC 9293 §3.6) may be silent until two minutes
  * after the first keepalive, like any connection in IPVS: with the kernel's 60 s, every answer that
  * takes longer is lost. In the other two states a FIN is unanswered, and is repeated at least every

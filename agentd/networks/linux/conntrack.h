@@ -28,6 +28,10 @@ typedef bool conntrack_match_fn(void *ctx, const struct conntrack_flow *f);
 int conntrack_forget(struct nl *netfilter, conntrack_match_fn *match, void *ctx, size_t *ret_count,
                      struct err *e) MUST_CHECK;
 
+/* Tells whether the kernel tracks a connection with f's protocol, source, destination and their
+ * ports. Returns false if it cannot be asked. */
+bool conntrack_has(int ns, const struct conntrack_flow *f);
+
 /* Raises the namespace's timeouts for half-closed connections, which may be silent for long.
  * Returns true when they were shorter. */
 bool conntrack_be_patient(int ns);

@@ -19,13 +19,14 @@
 #include "agentd/networks/dns/internal.h"
 #include "test/lib/dns_text.h"
 #include "test/lib/dns_upstream.h"
+#include "test/lib/nethosts.h"
 #include "test/lib/netns_lab.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/tmpdir.h"
 #include "test/lib/unit.h"
 #include "test/unit/virtual_clock.h"
 
-FILE_NEEDS("root ip busybox");
+FILE_NEEDS("root ip busybox nft");
 
 static struct arena arena;
 static struct tables *t;
@@ -613,36 +614,47 @@ TEST(nothing_is_denied_right_after_a_restart)
     ck_assert_str_eq(ask("nobody.example"), "NXDOMAIN");
 }
 
-static void restart_without_leader(void)
+/* Returns a client that asks 127.0.0.11, as nginx does. */
+static int restart_without_leader(void)
 {
+    const union address docker = address_of(&ENGINE_RESOLVER, DNS_PORT);
+    int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM);
+
+    ck_assert(netns_sh(r1, "nft 'table ip t { chain c { type nat hook output priority 0; "
+                           "ip daddr 127.0.0.11 dnat to 10.0.1.1; }; }'") == 0);
+    ck_assert_int_eq(connect(fd, &docker.any, address_bytes(&docker)), 0);
     forget_tables();
     ck_assert_int_eq(dns_await(d, networks_id(&arena, "n1"), r1, &e), 0);
     ck_assert_int_eq(listen_on("n1", r1, "10.0.1.1"), 0); /* as after AWAIT_MS */
+    return fd;
+}
+
+static const char *ask_by(int fd, const char *name)
+{
+    send_query(fd, (struct dns_text_query){ .name = name });
+    return wait_for(fd, SILENCE_TURNS) ? receive(fd, 0) : "silence";
 }
 
 /* nginx answers 502 after a SERVFAIL, but repeats a query that gets no answer. */
-TEST(no_lookup_fails_while_a_restarted_agent_awaits_its_tables)
+TEST(only_proxies_wait_while_a_restarted_agent_awaits_its_tables)
 {
-    static const char *const names[] = { "web", "tasks.web", "nobody.front", "many" };
+    CLEANUP_CLOSE int fd = restart_without_leader();
 
-    restart_without_leader();
-    apply("complete\nmore\nnetwork n1 front 10.0.1.0/24\nservice s5 many dnsrr n1=");
-    CLEANUP_CLOSE int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM);
-
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        send_query(fd, (struct dns_text_query){ .name = names[i] });
-    ck_assert_msg(!wait_for(fd, SILENCE_TURNS), "%s", receive(fd, 0));
-    ck_assert_str_eq(ask("example.com"), "NOERROR A 60 192.0.2.80");
-    apply(basic);
-    ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
+    ck_assert_str_eq(ask_by(fd, "web"), "silence");
+    ck_assert_str_eq(ask_by(fd, "tasks.web"), "silence");
+    ck_assert_str_eq(ask("web"), "SERVFAIL"); /* libc goes on to its search domains */
+    ck_assert_str_eq(ask_by(fd, "example.com"), "NOERROR A 60 192.0.2.80");
+    apply("complete\nmore\nnetwork n1 front 10.0.1.0/24\nservice s1 web vip n1=10.0.1.2/24");
+    ck_assert_str_eq(ask_by(fd, "web"), "NOERROR aa A 5 10.0.1.2");
 }
 
 TEST(lookups_fail_at_once_when_the_tables_stay_away)
 {
-    restart_without_leader();
+    CLEANUP_CLOSE int fd = restart_without_leader();
+
     for (uint64_t end_ms = loop_now_ms(l) + RESTART_MS; loop_now_ms(l) < end_ms;)
         ck_assert_int_eq(loop_run_once(l, 1000, &e), 0);
-    ck_assert_str_eq(ask("web"), "SERVFAIL");
+    ck_assert_str_eq(ask_by(fd, "web"), "SERVFAIL");
 }
 
 TEST(both_families_are_served)
