@@ -133,7 +133,7 @@ static void send_answers(struct dns *d, int fd, unsigned count)
 }
 
 /* Tells whether a failure is withheld because the tables may only be late. Proxies such as nginx
- * ask 127.0.0.11; they take SERVFAIL as final, but repeat an unanswered query. The C library asks
+ * ask 127.0.0.11; they take SERVFAIL as final, but repeat an unanswered query. A task's libc asks
  * the gateway, and needs the failure to go on to its search domains. */
 static bool should_ask_again(const struct listener *l, const union address *from)
 {
