@@ -35,6 +35,7 @@ wait
 
 # The runner itself leaves out each test that has passed.
 part_always=1 part cluster test/cluster/run.sh ${results:+-c "$results"} rest
+part_in 'env LAB_VM=1' "vm tunnel ports" test/cluster/run.sh test/platforms/test_network_ports.sh
 parts_of test/platforms/mbedtls4.sh test
 parts_of test/platforms/run.sh clusters
 summary

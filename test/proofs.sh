@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.." || exit 1
 
 slow=$(test/cluster/run.sh -l "${@:-slow}") || exit
 resumable
-mapfile -t expected_parts < <(basename -s .sh fuzz mutants vm-{datagrams,firewall,tunnel-ports,testing,mirrors,containerd,upgrade} test/cluster/slow/*.sh)
+mapfile -t expected_parts < <(basename -s .sh fuzz mutants vm-{datagrams,firewall,testing,mirrors,containerd,upgrade} test/cluster/slow/*.sh)
 [ $# -eq 0 ] || part_always=1
 
 part_always=1 part build make -s -j"$(nproc)" all torture || summary
@@ -21,7 +21,6 @@ if [ $# -eq 0 ]; then
     on_vm='env SKIPS_FAIL=1 LAB_VM=1'
     part_in "$on_vm LAB_ENCRYPT=1" "vm datagrams" test/cluster/run.sh test_datagrams.sh
     part_in "$on_vm" "vm firewall" test/cluster/run.sh test_closed_ports.sh
-    part_in "$on_vm" "vm tunnel ports" test/cluster/run.sh test_network_ports.sh
     part_in 'env LAB_VM_SYSTEM=debian14' "vm testing" test/vm/run.sh test_encrypt
     part_in "$on_vm LAB_VM_SYSTEM=debian13 PROOF_PARTS=active_cut" "vm mirrors" test/cluster/run.sh slow/mirror_life.sh
     part_in "$on_vm LAB_VM_SYSTEM=debian14 LAB_IMAGE_STORE=containerd PROOF_PARTS=unsynced" \

@@ -295,7 +295,7 @@ same "CI ends with a failure of make check" "1 failed: unit; run it alone with: 
 suites() { sed -n 's|^start test/cluster/run.sh ||p' calls | xargs; }
 same "it runs the cluster tests of two suites" "check gate" "$(suites)"
 check "make check-all passes" env PATH="$tree/bin:$PATH" test/check_all.sh
-same "it adds the third" "check gate rest" "$(suites)"
+same "it adds the third, and a test that needs another kernel" "check gate rest test/platforms/test_network_ports.sh" "$(suites)"
 prints_nothing "no lab runs beside a compiler, the analyzer or a fuzzer" awk '
     /make -s -j|test\/build|analyze|fuzz\/run|prepare|test_install|test_runners/ { compilers += $1 == "start" ? 1 : -1 }
     /demo|cluster\/run|short\.sh/ { labs += $1 == "start" ? 1 : -1 }

@@ -37,7 +37,7 @@ stage_clusters() {
     part_in "$containerd" "13 demo" env DEMO_STEPS="cluster images deploy https order move scale worker_loss books" \
         PATIENCE=3 make -s demo
     part_in "$containerd" "13 containerd" test/cluster/run.sh -j 2 test_registry.sh test_registry_failover.sh test_engine_data.sh \
-        test_image_snapshots.sh &
+        test/platforms/test_image_snapshots.sh &
     part_in "$on13 env DEBIAN12_BUILD=build/debian12-bundle" "13 overlay2" \
         env SKEP_LAB_DIR="$SKEP_LAB_DIR-mixed" test/cluster/run.sh -j 1 test/platforms/test_mixed.sh
     wait

@@ -3,7 +3,7 @@
 # lab: own
 # seconds: 240
 # shellcheck disable=SC2016 # the hosts' shells expand these
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../cluster/lib/test.sh"
 . "$here/lib/sharing.sh"
 if [ "${LAB_IMAGE_STORE:-}" != containerd ]; then
     skip "this needs LAB_IMAGE_STORE=containerd, with engine 26 or later"

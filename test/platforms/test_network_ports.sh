@@ -3,7 +3,7 @@
 # lab: -m 1 -w 0
 # seconds: 90
 # shellcheck disable=SC2317 # the conditions are called by name
-. "$(dirname "$0")/lib/test.sh"
+. "$(dirname "$0")/../cluster/lib/test.sh"
 
 occupy() { lab exec m1 docker run -d --name "port$1" --network host busybox udp_echo "$1"; }
 echo_service() { ctl service create -d --no-resolve-image --stop-grace-period 1s --name "$@" busybox udp_echo 9090; }
