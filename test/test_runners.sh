@@ -7,7 +7,7 @@ trap 'rm -rf "$tree"' EXIT
 mkdir "$tree/test"
 cp -r "$here" "$here"/../{run_unit,parts,results,owner}.sh "$tree/test"
 cd "$tree" || exit 1
-unset AGAIN CI SKEP_LAB_DIR SKIPS_FAIL
+unset AGAIN CI SKEP_LAB_DIR SKIPS_FAIL "${!PROOF_@}"
 
 # run COMMAND...: sets `out` and `status`. A test that fails only the first time starts afresh.
 run() {
