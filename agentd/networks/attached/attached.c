@@ -721,6 +721,9 @@ static int start(struct agent *ag, struct err *e)
     if (mkdir(a->dir, 0700) < 0 && errno != EEXIST)
         return err_errno(e, errno, "mkdir %s", a->dir);
     a->owing = has_any(a->dir);
+    /* Which of them have 127.0.0.11 in resolv.conf is unknown without the engine and a manager. */
+    if (a->owing && networks_net(ag->networks) != NULL)
+        net_libc_asks_router(networks_net(ag->networks));
     attached_load_adopted(a);
     return 0;
 }

@@ -157,6 +157,7 @@ struct dns {
     size_t next_silent;
     uint64_t engine_queries[FORWARDS_MAX]; /* hashes of those that engines have not answered */
     size_t next_engine_query;
+    bool never_withholds;
     struct dns_options options;
     struct udp_batch batch;
     uint8_t message[DNS_MESSAGE_BYTES_MAX];

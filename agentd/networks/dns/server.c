@@ -140,7 +140,7 @@ static bool should_ask_again(const struct listener *l, const union address *from
     const struct dns *d = l->network->dns;
 
     if (tables_complete(d->tables) || loop_now_ms(d->loop) >= l->network->restarted_until_ms ||
-        from->any.sa_family != AF_INET)
+        from->any.sa_family != AF_INET || d->never_withholds)
         return false;
     /* The router has translated the destination, so only connection tracking still knows it. */
     const union address to = address_of(&ENGINE_RESOLVER, DNS_PORT);
@@ -152,6 +152,11 @@ static bool should_ask_again(const struct listener *l, const union address *from
     CLEANUP_CLOSE int ns = ioctl(l->udp, SIOCGSKNS);
 
     return ns >= 0 && conntrack_has(ns, &f);
+}
+
+void dns_never_withhold(struct dns *d)
+{
+    d->never_withholds = true;
 }
 
 static void handle_datagram(struct dns *d, struct listener *l, unsigned i, unsigned *answers)

@@ -109,6 +109,8 @@ bool net_has_engine_resolver(pid_t pid);
 /* Redirects the queries for that name server to the gateway of the container's first IPv4 network;
  * gateway NULL ends the redirection. Attach the container with asks_engine first. Idempotent. */
 int net_redirect_resolver(pid_t pid, const struct ip *gateway, struct err *e) MUST_CHECK;
+/* Notes that a container's libc may ask the router at 127.0.0.11, and needs SERVFAIL from there. */
+void net_libc_asks_router(struct net *n);
 
 /* Returns the engine's or the host's resolver options, for tasks whose service sets none. Valid
  * until the next call. */

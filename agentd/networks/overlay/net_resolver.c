@@ -81,3 +81,8 @@ int net_redirect_resolver(pid_t pid, const struct ip *gateway, struct err *e)
     nft_close(nft);
     return rc < 0 ? rc : forget_queries(ns, e);
 }
+
+void net_libc_asks_router(struct net *n)
+{
+    dns_never_withhold(n->dns);
+}

@@ -88,6 +88,17 @@ after "network connect local" edge local
 after "restart -t 0" edge local
 after "network disconnect local" edge
 
+# In the default bridge, the C library asks 127.0.0.11, and goes on to its search domains only after an answer.
+if [ "$subject" = skep ]; then
+    fresh edge
+    check "start" dk start box
+    after "network connect bridge" bridge edge
+    check "agentd restarts without a leader" eval "lab stop m1 managerd && lab stop m1 agentd && lab start m1 agentd"
+    says "  the first lookup of a short name is answered" SERVFAIL eval "lab docker m1 exec box nslookup -type=a -timeout=15 db || true"
+    check "the leader returns" lab start m1 managerd
+    eventually 30 "  names resolve again" has box 8080 bridge edge
+fi
+
 for order in "local edge" "edge local" "bridge edge" "edge bridge" "inner edge" "edge inner"; do
     read -r first second <<<"$order"
     mapfile -t both < <(printf '%s\n' "$first" "$second" | sort)
