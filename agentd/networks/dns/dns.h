@@ -61,7 +61,7 @@ int dns_listen(struct dns *d, const char *network_id, int netns_fd, const struct
  * tables have arrived. Queries wait in the sockets until dns_listen(), or for some seconds; then,
  * unless the network is internal, unknown names go to the host's resolvers. */
 int dns_await(struct dns *d, const char *network_id, int netns_fd, struct err *e) MUST_CHECK;
-/* Sends SERVFAIL to the clients of 127.0.0.11 too while the tables are awaited. */
+/* Treats queries to 127.0.0.11 like those to the gateway while the tables are awaited. */
 void dns_never_withhold(struct dns *d);
 void dns_close(struct dns *d, const char *network_id);
 /* Tells whether all listeners of the network are open. */
