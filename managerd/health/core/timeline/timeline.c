@@ -35,9 +35,11 @@ enum {
 struct timeline {
     struct waiting {
         Skep__TimelineEntry *entry;
+        uint64_t arrival;
         bool sent;
-    } waiting[WAITING_MAX];
+    } waiting[WAITING_MAX]; /* sorted by id: every change of a service searches it */
     size_t count;
+    uint64_t arrivals;
     struct timeline_extent extent;
     uint64_t now_ms, due_ms, rest_ms; /* nothing is written before rest_ms */
     bool refused;
@@ -48,19 +50,34 @@ static const Skep__TimelineEntry *stored(const struct store *s, const char *id)
     return (const Skep__TimelineEntry *)store_get(s, ENTRIES, id);
 }
 
+/* Returns the index of the first waiting entry with a greater id, or their count. */
+static size_t waiting_after(const struct timeline *t, const char *id)
+{
+    size_t low = 0, high = t->count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (strcmp(t->waiting[middle].entry->id, id) <= 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 static struct waiting *find_waiting(struct timeline *t, const char *id)
 {
-    for (size_t i = 0; i < t->count; i++) {
-        if (strcmp(t->waiting[i].entry->id, id) == 0)
-            return &t->waiting[i];
-    }
-    return NULL;
+    size_t i = waiting_after(t, id);
+
+    return i > 0 && strcmp(t->waiting[i - 1].entry->id, id) == 0 ? &t->waiting[i - 1] : NULL;
 }
 
 static void forget(struct timeline *t, struct waiting *w)
 {
     free(w->entry);
-    *w = t->waiting[--t->count];
+    t->count--;
+    memmove(w, w + 1, (size_t)(t->waiting + t->count - w) * sizeof(*w));
 }
 
 static struct id id_of(Skep__TimelineEntry__Type type, const char *code, const char *subject_id,
@@ -79,11 +96,10 @@ const Skep__TimelineEntry *timeline_latest(struct timeline *t, const struct stor
 {
     const struct id first = id_of(type, code, subject_id, 0);
     const Skep__TimelineEntry *e = (const Skep__TimelineEntry *)store_after(s, ENTRIES, first.s);
+    const size_t i = waiting_after(t, first.s);
 
-    for (const struct waiting *w = t->waiting; w < t->waiting + t->count; w++) {
-        if (strcmp(w->entry->id, first.s) > 0 && (e == NULL || strcmp(w->entry->id, e->id) <= 0))
-            e = w->entry;
-    }
+    if (i < t->count && (e == NULL || strcmp(t->waiting[i].entry->id, e->id) <= 0))
+        e = t->waiting[i].entry;
     return e != NULL && strncmp(e->id, first.s, TIMELINE_SORT_CHARS) == 0 ? e : NULL;
 }
 
@@ -148,10 +164,15 @@ void timeline_put(struct timeline *t, const struct store *s, const Skep__Timelin
         t->extent.dropped_ns = MAX(t->extent.dropped_ns, timeline_last_ns(e));
         return;
     }
+    const uint64_t arrival = w != NULL && !w->sent ? w->arrival : t->arrivals++;
+
     if (w != NULL)
         forget(t, w);
-    t->waiting[t->count++] =
-        (struct waiting){ .entry = (Skep__TimelineEntry *)message_clone(&e->base) };
+    w = &t->waiting[waiting_after(t, e->id)];
+    memmove(w + 1, w, (size_t)(t->waiting + t->count - w) * sizeof(*w));
+    *w = (struct waiting){ .entry = (Skep__TimelineEntry *)message_clone(&e->base),
+                           .arrival = arrival };
+    t->count++;
     t->due_ms = MIN(t->due_ms, t->now_ms + pause_ms(old, e));
 }
 
@@ -261,6 +282,13 @@ static void write_entry(struct store_tx *tx, const struct store *s, const Skep__
         store_tx_create(tx, &e->base);
 }
 
+static int by_arrival(const void *left, const void *right)
+{
+    const struct waiting *a = left, *b = right;
+
+    return (a->arrival > b->arrival) - (a->arrival < b->arrival);
+}
+
 static uint64_t run(void *core, const struct core_env *env, struct store_tx *tx)
 {
     struct timeline *t = core;
@@ -283,6 +311,7 @@ static uint64_t run(void *core, const struct core_env *env, struct store_tx *tx)
     if (level_of_cluster(env->store) < LEVEL_7)
         return t->now_ms + TICK_MS;
     Skep__TimelineEntry *extent = MESSAGE_NEW(&arena, timeline_entry);
+    struct waiting *queue = arena_array(&arena, t->count + 1, sizeof(*queue));
     size_t sent = 0;
 
     extent->id = (char *)EXTENT_ID;
@@ -290,9 +319,12 @@ static uint64_t run(void *core, const struct core_env *env, struct store_tx *tx)
     extent->what->started_at = t->extent.begin_ns;
     extent->what->ended_at = t->extent.dropped_ns;
     write_entry(tx, env->store, extent);
+    /* The oldest go first: no subject starves, and the next leader continues after the latest. */
+    memcpy(queue, t->waiting, t->count * sizeof(*queue));
+    qsort(queue, t->count, sizeof(*queue), by_arrival);
     for (; sent < t->count && !store_tx_full(tx); sent++) {
-        write_entry(tx, env->store, t->waiting[sent].entry);
-        t->waiting[sent].sent = true;
+        write_entry(tx, env->store, queue[sent].entry);
+        t->waiting[waiting_after(t, queue[sent].entry->id) - 1].sent = true;
     }
     t->due_ms = sent < t->count ? 0 : CORE_NEVER;
     return t->now_ms + TICK_MS;
@@ -329,7 +361,7 @@ static void stop(void *core)
     struct timeline *t = core;
 
     while (t->count > 0)
-        forget(t, t->waiting);
+        forget(t, &t->waiting[t->count - 1]);
     memset(t, 0, sizeof(*t));
 }
 

@@ -181,6 +181,22 @@ TEST_LOOP(a_flood_stays_in_bounds_and_spares_other_subjects, 0, 4)
     ck_assert_ptr_nonnull(strstr(list()->gaps[0], "was full"));
 }
 
+TEST(a_full_transaction_takes_the_oldest_entries)
+{
+    raise_level();
+    for (int i = 0; i < 1000; i++, env.wall_ns++) {
+        Skep__TimelineEntry *e = moment(TYPE(RELEASE), "web");
+
+        e->what->detail = arena_printf(&f.arena, "%01000d", 0);
+        timeline_put(t, f.s, e);
+    }
+    pass(1);
+    new_leader();
+    ck_assert_uint_lt(list()->n_entries, 1000);
+    ck_assert_int_eq(timeline_latest(t, f.s, TYPE(RELEASE), "", "web")->latest_at,
+                     BEGIN_NS + (int64_t)list()->n_entries - 1);
+}
+
 TEST(entries_expire_but_not_by_a_jump_of_the_clock)
 {
     raise_level();
