@@ -1,7 +1,7 @@
 #!/bin/bash
 # Power of a host cut → all replicas run again on the others, over ROUNDS cuts: every second one hits the leader's
 # host. Docker's own swarm runs on the same hosts and loses the same ones. Then 0.2.0 does the same in a new lab.
-# Prints median and maximum of all three, as the engines see it.
+# Prints each cut, because the loss of a leader takes longer, and then median and maximum of all three, as the engines see it.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 PATH=$PWD/test/cluster:$PATH
@@ -46,7 +46,7 @@ swarm_ready() { [ "$(swarm node ls --format '{{.Status}}' | grep -c Ready)" = 5 
 
 # cut_power ROUND: appends the times to `skep` and `docker`.
 cut_power() {
-    local i=$1 victim begin running a b
+    local i=$1 victim begin running a b leaders
     victim=${hosts[i / 2 % 5]}
     [ $((i % 2)) = 0 ] || victim=$(leader)
     ctl service create -q --detach --no-resolve-image --name skep --replicas 10 --stop-grace-period 1s \
@@ -55,6 +55,7 @@ cut_power() {
         busybox:latest sleep 100000 >/dev/null || fail "no service of Docker's"
     wait_for 120 "20 containers" engines_run skep 10
     wait_for 120 "20 containers" engines_run docker 10
+    leaders="$(leader) and $(swarm node ls --format '{{.ManagerStatus}} {{.Hostname}}' | sed -n 's/^Leader //p')"
     sleep 3
     begin=$(now_ms) a='' b=''
     lab kill "$victim" &
@@ -66,7 +67,7 @@ cut_power() {
         [ $(($(now_ms) - begin)) -lt 120000 ] || fail "not recovered within 120 s of round $i ($victim)"
     done
     skep+=("$a") docker+=("$b")
-    [ -z "${VERBOSE:-}" ] || echo "$victim: Skep $a ms, Docker's swarm $b ms"
+    echo "$victim: Skep $a ms, Docker's swarm $b ms; their leaders were $leaders"
     [ $((i + 1)) -lt "$rounds" ] || return 0
     ctl service rm skep >/dev/null
     swarm service rm docker >/dev/null
@@ -85,7 +86,8 @@ measure() {
 docker=()
 measure
 current=("${skep[@]}")
-SKEP_BUILD=$released measure
+for host in "${hosts[@]}"; do export "SKEP_BUILD_$host=$released"; done
+measure
 
 median() { printf '%s\n' "$@" | sort -n | sed -n "$((($# + 1) / 2))p"; }
 show() { # NAME TIMES...
