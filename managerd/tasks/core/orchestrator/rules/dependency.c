@@ -6,6 +6,7 @@
 
 #include "common/model/reason.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/revisions.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/way_back.h"
@@ -242,11 +243,39 @@ static bool was_taken_back(struct pass *p, const Skep__Dependency *on, const Ske
     return service_is_updating(p->service) || (migration && !has_ever_run(p));
 }
 
-/* A rollback may also lead to a version whose own migration has never completed. */
-static bool version_has_worked(struct pass *p)
+/* Tells whether any version of the service got past the migration, or could have. */
+static bool was_ever_migrated(const struct pass *p, const Skep__Service *migration)
+{
+    const struct store *s = p->env->store;
+    const Skep__History *h = revisions_of_service(s, migration->id);
+    uint64_t first = 0; /* the migration's version when the service was created */
+    struct store_iter it;
+
+    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
+        if (h->entries[i]->n_members > 0 &&
+            h->entries[i]->created_at <= p->service->meta->created_at)
+            first = h->entries[i]->members[0]->spec_version;
+    }
+    for (const Skep__Task *t = store_service_tasks(s, migration->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_completed(t) && t->spec_version >= first)
+            return true;
+    }
+    for (const Skep__Task *t = store_service_tasks(s, p->service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (!t->awaits_dependencies || t->running_at != 0)
+            return true;
+    }
+    return release_was_updated(s, p->service);
+}
+
+/* A rollback may also lead to a version whose own migration has never completed. The history counts
+ * the first version as completed even if it never started. */
+static bool version_has_worked(struct pass *p, const Skep__Service *migration)
 {
     return has_ever_run(p) || (!service_is_job(p->service->spec) &&
-                               release_has_completed(p->env->store, p->service, p->service->spec));
+                               release_has_completed(p->env->store, p->service, p->service->spec) &&
+                               was_ever_migrated(p, migration));
 }
 
 /* Returns what is awaited of one dependency, or NULL. */
@@ -262,7 +291,7 @@ static const struct dependency_wait *judge(struct pass *p, const Skep__Dependenc
     if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&
         p->service->rolled_back_version >= release_deployed_version(service) &&
         !service_in_rollback(service) && protected_service(p->env->store, service->spec) != NULL &&
-        version_has_worked(p))
+        version_has_worked(p, service))
         return NULL;
     /* A restore does not repeat the migration, so what it has stopped must not wait for that. */
     if (on->condition == SKEP__DEPENDENCY__CONDITION__COMPLETED &&

@@ -121,3 +121,27 @@ TEST_LOOP(a_removed_service_returns_only_if_its_migration_has_completed, 0, 2)
     protect(true);
     roll_back(2, _i ? "crash-1:2" : "exit-1:3", _i ? "" : "web:2");
 }
+
+TEST_LOOP(a_first_version_that_never_ran_waits_for_a_migration, 0, 2)
+{
+    if (_i) { /* a migration of the time before web does not count */
+        send("migrate", "exit-1:0",
+             "task.restart.condition=RESTART_NONE task.restart.may_exit=true");
+        world_run_ms(w, 10000);
+    }
+    deploy("crash-1:1", "web:1");
+    protect(true);
+    deploy("crash-1:2", "web:2");
+    roll_back(_i ? 2 : 1, "crash-1:2", "");
+    deploy("exit-1:4", "web:4");
+    deploy("crash-1:5", "web:5");
+    roll_back(_i ? 2 : 1, "crash-1:5", "web:1");
+}
+
+TEST(a_first_version_that_ran_does_not_wait_although_its_tasks_are_gone)
+{
+    deploy("exit-1:1", "web:1");
+    protect(true);
+    deploy("crash-1:2", "web:2 replicated.replicas=0");
+    roll_back(1, "crash-1:2", "web:1");
+}
