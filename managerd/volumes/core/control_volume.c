@@ -7,6 +7,7 @@
 #include "common/text_list.h"
 #include "managerd/access/core/access.h"
 #include "managerd/model/control.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -83,11 +84,13 @@ int control_volume_prune(const struct control_env *env, const ProtobufCMessage *
     if (rc < 0)
         return rc;
     const Skep__Node *holder = store_node(s, old->holder->node_id);
+    const Skep__Mirror *m = mirrors_get(s, old->mirror_id);
     Skep__Volume v = *old;
 
     if (!req->deleted &&
         (holder == NULL || holder->status == NULL ||
-         holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old)))
+         holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old) ||
+         (m != NULL && mirror_safety_of(m, holder, NULL) == MIRROR_UNAVAILABLE)))
         return err_set(e, ERR_PRECONDITION,
                        "volume %.100s is not available on node %s, so its copies are kept",
                        volume_name(old), old->holder->hostname);

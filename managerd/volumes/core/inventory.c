@@ -289,18 +289,31 @@ static bool is_later(const struct store *s, const Skep__Volume *v, const Skep__F
            volume_may_have_reached(s, v, other->generation);
 }
 
+/* Tells whether v went to `other` before its host deleted the mirror, which it will never list. */
+static bool has_left_mirror(const struct store *s, const Skep__Volume *v, const struct entry *other)
+{
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+    const Skep__MirrorSide *side = m != NULL ? mirror_active_side(m) : NULL;
+    const Skep__FoundMark known = { .generation = volume_mark_of(v).generation };
+
+    return side != NULL && !side->whole && is_later(s, v, other->mark, &known);
+}
+
 /* The data may lie on another disk than the record says: a task or an archive has created it there,
  * or restored managers have missed its move. The record follows, and the marks then tell whether it
  * is the right data. Other data that hides a mirrored volume is set aside. */
 static void note_namesake(struct recorder *r, Skep__Volume *v)
 {
     const struct store *s = r->env->store;
-    const struct entry *other = r->in->request->n_mounted_mirrors > 0 ? find_namesake(r, v) : NULL;
+    const struct entry *other = find_namesake(r, v);
 
     /* The mirror may have failed over before an anonymous volume was listed. */
-    if (other == NULL || !inventory_covers(s, r->in, v->mirror_id) ||
-        (!is_here(r, v->holder) && (!v->anonymous || volume_has_existed(v))))
+    if (other == NULL || (!is_here(r, v->holder) && (!v->anonymous || volume_has_existed(v))))
         return;
+    if (!inventory_covers(s, r->in, v->mirror_id) && !has_left_mirror(s, v, other)) {
+        r->in->missing = true; /* `other` gets no record until the mirror is listed or moves */
+        return;
+    }
     const struct entry *own = find_entry(r, volume_name(v), v->mirror_id);
 
     if (is_inconclusive(r, v)) {

@@ -20,7 +20,7 @@ struct inventory {
     const char *node_id; /* from the verified certificate */
     const Skep__VolumeInventoryRequest *request;
     bool again;   /* set when a part has to wait for another list */
-    bool missing; /* set when the node lacks a volume that it should have, or has an empty mirror */
+    bool missing; /* set when the node lacks a volume or its mirror, or has an empty mirror */
 };
 
 /* Adds the changes to tx; none when the store is right. */

@@ -304,7 +304,8 @@ void mix_mirror_follow_advice(struct life *l)
         const Skep__MirrorSide *active = mirror_active_side(m);
         const bool went_back = active != NULL && active->went_back != NULL;
 
-        if ((on.count == 0 && !went_back) || safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)
+        if ((on.count == 0 && !went_back && !mirrors_may_hide_data(l->world.store, m)) ||
+            safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)
             continue;
         const char *ref = on.count > 0 ? volume_name(on.items[0]) : object_name(&m->base);
         const char *from = went_back ? choose_side(l, m)->hostname : "";

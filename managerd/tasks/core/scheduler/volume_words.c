@@ -99,6 +99,18 @@ char *volume_words_container(struct arena *a, const Skep__Node *node)
                         object_name(&node->base), object_name(&node->base));
 }
 
+static const Skep__Volume *first_claimed(struct arena *a, const struct store *s,
+                                         const Skep__Mirror *m)
+{
+    const struct mirrors_volumes on = mirrors_volumes_of(a, s, m, false);
+
+    for (size_t i = 0; i < on.count; i++) {
+        if (on.items[i]->n_claims > 0)
+            return on.items[i];
+    }
+    return NULL;
+}
+
 char *volume_words_mirror(struct arena *a, const struct scheduler *s, const struct group *g,
                           const char *name, const Skep__Mirror *m)
 {
@@ -110,6 +122,11 @@ char *volume_words_mirror(struct arena *a, const struct scheduler *s, const stru
     if (m == NULL || !m->formatted)
         return arena_printf(a, "mirror %s is being created; the task starts when that is done",
                             name);
+    const Skep__Volume *v = mirrors_is_lost(s->store, m) ? first_claimed(a, s->store, m) : NULL;
+
+    if (v != NULL)
+        return arena_printf(a, "mirror %s is lost, and is replaced once no volume needs it: %s",
+                            name, volume_words_blocked(a, s, g, v));
     if (n == NULL)
         return arena_printf(a, "mirror %s is changing its host; the task starts when that is done",
                             name);

@@ -134,3 +134,46 @@ TEST(a_new_mirror_that_is_in_use_keeps_its_name_and_says_what_it_hides)
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_MIRROR), 1);
     ck_assert(mirrors_has_label(the_mirror(), MIRRORS_SHADOWS));
 }
+
+static void lose_active_copy(void)
+{
+    Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&arena, &the_mirror()->base);
+
+    for (size_t i = 0; i < m->n_sides; i++)
+        m->sides[i]->whole = !same(m->sides[i]->node_id, m->active_node_id);
+    store_tx_update(w.tx, &m->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+}
+
+/* In the second case, the host has other data of that name. */
+TEST_LOOP(restored_managers_find_a_volume_that_left_a_deleted_mirror, 0, 2)
+{
+    deploy("db", MIRROR DATA);
+    run_s(5);
+    struct store_snapshot *backup = store_snapshot_take(w.store);
+
+    deploy("db", DATA);
+    run_s(20);
+    restore(backup);
+    Skep__Cluster cluster = *store_cluster(w.store);
+
+    cluster.generation = (uint64_t)(w.wall_ns / 1000000000);
+    store_tx_update(w.tx, &cluster.base, 0, 0);
+    lose_active_copy();
+    if (_i == 1)
+        find(active(), "data", "")->identity = keep(id_from_prng(&w.prng).s);
+    send_list(active(), NULL);
+    ck_assert_str_eq(volume("data")->mirror_id, _i == 0 ? "" : the_mirror()->id);
+}
+
+TEST(copies_are_not_pruned_while_the_mirror_is_unavailable)
+{
+    Skep__VolumePruneRequest prune = SKEP__VOLUME_PRUNE_REQUEST__INIT;
+
+    deploy("db", MIRROR DATA);
+    run_s(5);
+    prune.ref = (char *)"data";
+    ck_assert_int_eq(world_change(&w, control_volume_prune, &prune.base), 0);
+    lose_active_copy();
+    ck_assert_int_eq(world_change(&w, control_volume_prune, &prune.base), -ERR_PRECONDITION);
+}

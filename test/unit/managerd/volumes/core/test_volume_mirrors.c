@@ -219,6 +219,30 @@ TEST(a_lost_mirror_is_replaced_once_its_data_is_given_up)
     ck_assert_str_ne(mirrors_named(w.store, "db")->id, first);
 }
 
+TEST(a_task_names_the_volume_that_keeps_a_lost_mirror)
+{
+    Skep__VolumeReleaseRequest release = SKEP__VOLUME_RELEASE_REQUEST__INIT;
+
+    deploy("db", SHOP_MIRROR VOLUME(0, "tables"));
+    deploy("web", SHOP_MIRROR VOLUME(0, "uploads"));
+    run_s(3);
+    const char *first = keep(the_mirror()->id), *a = active();
+    const char *b = keep(mirror_standby_side(the_mirror())->node_id);
+
+    world_node_connect(&w, b, false);
+    world_node_connect(&w, a, false);
+    world_node_remove(&w, b);
+    world_node_remove(&w, a);
+    release.ref = (char *)"tables";
+    ck_assert_int_eq(world_change(&w, control_volume_release, &release.base), 0);
+    run_s(60);
+    contains(newest_task("db")->status->error, "ctl volume release uploads@");
+    release.ref = (char *)"uploads";
+    ck_assert_int_eq(world_change(&w, control_volume_release, &release.base), 0);
+    run_s(2);
+    ck_assert_str_ne(mirrors_named(w.store, "shop")->id, first);
+}
+
 /* ---- moving on and off ---- */
 
 TEST(the_line_can_be_added_and_removed)
