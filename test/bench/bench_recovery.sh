@@ -2,6 +2,7 @@
 # Power of a host cut → all replicas run again on the others, over ROUNDS cuts: every second one hits the leader's
 # host. Docker's own swarm runs on the same hosts and loses the same ones. Then 0.2.0 does the same in a new lab.
 # Prints each cut, because the loss of a leader takes longer, and then median and maximum of all three, as the engines see it.
+# The swarm's leader is hit only by chance, so compare with the swarm by like cuts, and not by the medians.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 PATH=$PWD/test/cluster:$PATH
@@ -44,7 +45,7 @@ swarm_start() {
 }
 swarm_ready() { [ "$(swarm node ls --format '{{.Status}}' | grep -c Ready)" = 5 ]; }
 
-# cut_power ROUND: appends the times to `skep` and `docker`.
+# cut_power ROUND NAME: appends the times to `skep` and `docker`.
 cut_power() {
     local i=$1 victim begin running a b leaders
     victim=${hosts[i / 2 % 5]}
@@ -67,7 +68,7 @@ cut_power() {
         [ $(($(now_ms) - begin)) -lt 120000 ] || fail "not recovered within 120 s of round $i ($victim)"
     done
     skep+=("$a") docker+=("$b")
-    echo "$victim: Skep $a ms, Docker's swarm $b ms; their leaders were $leaders"
+    echo "$victim: $2 $a ms, Docker's swarm $b ms; their leaders were $leaders"
     [ $((i + 1)) -lt "$rounds" ] || return 0
     ctl service rm skep >/dev/null
     swarm service rm docker >/dev/null
@@ -75,19 +76,19 @@ cut_power() {
     wait_for 60 "5 nodes" all_ready 5
     wait_for 60 "5 nodes of Docker's swarm" swarm_ready
 }
-measure() {
+measure() { # NAME
     local round
     skep=()
     lab up -m 3 -w 2 || exit 1
     swarm_start
-    for ((round = 0; round < rounds; round++)); do cut_power $round; done
+    for ((round = 0; round < rounds; round++)); do cut_power $round "$1"; done
     lab down
 }
 docker=()
-measure
+measure Skep
 current=("${skep[@]}")
 for host in "${hosts[@]}"; do export "SKEP_BUILD_$host=$released"; done
-measure
+measure "Skep 0.2.0"
 
 median() { printf '%s\n' "$@" | sort -n | sed -n "$((($# + 1) / 2))p"; }
 show() { # NAME TIMES...
@@ -98,5 +99,5 @@ show() { # NAME TIMES...
 show "Skep" "${current[@]}"
 show "Skep 0.2.0" "${skep[@]}"
 show "Docker's swarm" "${docker[@]}"
-awk -v now="$(median "${current[@]}")" -v released="$(median "${skep[@]}")" -v docker="$(median "${docker[@]}")" \
-    'BEGIN { printf "ratio to 0.2.0: %.2f (goal: 1.1); to the swarm: %.2f\n", now / released, now / docker }'
+awk -v now="$(median "${current[@]}")" -v released="$(median "${skep[@]}")" \
+    'BEGIN { printf "ratio to 0.2.0: %.2f (goal: 1.1)\n", now / released }'
