@@ -115,6 +115,8 @@
 { FIELD(release, "notes"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(release, "failed_routes"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(release, "task_ids"), .level = LEVEL_7, .below = LEVEL_KEEP },
+{ FIELD(release, "absent_nodes"), .level = LEVEL_7, .below = LEVEL_KEEP },
+{ FIELD(release, "corrected"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(route_baseline, "route"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(route_baseline, "failing_ppm"), .level = LEVEL_7, .below = LEVEL_KEEP },
 { FIELD(volume, "target"), .level = LEVEL_7, .below = LEVEL_OMIT },

@@ -14,7 +14,6 @@ struct release_watch {
     uint64_t counted_ms;    /* earlier requests say nothing about the release */
     uint64_t suspect_ms;    /* since when it seems to fail; 0: it does not */
     uint64_t unrepaired_ms; /* since when something fails that did before; 0: nothing does */
-    bool corrected;         /* a further change came while it seemed to fail */
     struct release_watch *next;
 };
 

@@ -22,6 +22,7 @@ enum {
     WATCH_MS = 30 * 1000,
     CONFIRM_MS = 6000,        /* a host's fault takes longer to show than its failed requests */
     HOSTS_MS_MAX = 30 * 1000, /* for the verdict on a host that is in doubt */
+    ABSENT_MAX = 500,         /* hosts in a release's list; a full list tells nothing */
 };
 
 struct releases {
@@ -81,6 +82,75 @@ static void list_members(struct release_look *l)
     }
 }
 
+/* ---- hosts ---- */
+
+/* A proxy that is only reported may be full because the release hangs. */
+static bool has_fault(const Skep__Node *node)
+{
+    return node_is_lost(node) || node_is_shutting_down(node) ||
+           (node->fitness != NULL && node->fitness->fault != HOST_CHECK(NONE) &&
+            !node->fitness->recovering &&
+            (node->fitness->fault != HOST_CHECK(PROXY) || node_unfit_for_visitors(node)));
+}
+
+static bool is_counted_on(const Skep__Node *node)
+{
+    return !has_fault(node) && !node_is_drained(node);
+}
+
+/* A host can go down between the deployment and a new leader's first look. */
+static void note_absent_hosts(const struct release_look *l)
+{
+    Skep__Release *r = l->release;
+
+    EACH_OBJECT (Skep__Node, node, l->env->store, SKEP__KIND__KIND_NODE) {
+        const bool just_now = node_is_down(node) && node->status->since >= r->started_at &&
+                              node->status->since <= l->env->wall_ns;
+
+        if (!is_counted_on(node) && !just_now && r->n_absent_nodes < ABSENT_MAX)
+            LIST_ADD(l->arena, r->n_absent_nodes, r->absent_nodes, node->id);
+    }
+}
+
+/* A former leader may have stored a host's failure, but not yet the end of the watch. */
+static const Skep__Node *stored_failed_host(const struct release_look *l)
+{
+    const Skep__Release *r = l->release;
+
+    EACH_OBJECT (Skep__Node, node, l->env->store, SKEP__KIND__KIND_NODE) {
+        if (has_fault(node) && !node_is_drained(node) && r->n_absent_nodes < ABSENT_MAX &&
+            !text_list_has(r->absent_nodes, r->n_absent_nodes, node->id))
+            return node;
+    }
+    return release_evicting_host(l);
+}
+
+/* Tells whether a host may have failed without having a verdict yet. */
+static bool doubts_hosts(const struct core_env *env, uint64_t suspect_ms)
+{
+    if (env->heartbeat == NULL ||
+        env->now_ms >= suspect_ms + fitness_scale_ms(env->store, HOSTS_MS_MAX))
+        return false;
+    EACH_OBJECT (Skep__Node, node, env->store, SKEP__KIND__KIND_NODE) {
+        uint64_t heard_ms = 0;
+
+        if (!is_counted_on(node))
+            continue;
+        const Skep__NodeHealth *health = env->heartbeat(env->dispatcher_ctx, node->id, &heard_ms);
+
+        if (heard_ms < suspect_ms)
+            return true;
+        for (size_t i = 0; health != NULL && i < health->n_checks; i++) {
+            const Skep__HostCheck *c = health->checks[i];
+
+            if (c->result == CHECK_RESULT(FAILS) && !c->by_load &&
+                (c->node_id[0] == '\0' || is_counted_on(store_node(env->store, c->node_id))))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* ---- new revisions ---- */
 
 static bool is_watched(const Skep__Release *r)
@@ -134,6 +204,7 @@ static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_
             LIST_ADD(l->arena, r->n_ailing, r->ailing, m->service->id);
     }
     release_note_baselines(l, base);
+    note_absent_hosts(l);
     if (resumed && before != NULL && before->state == RELEASE(FAILED)) {
         /* It is the same release again, so it is compared with the same past. */
         r->base_number = before->base_number;
@@ -168,53 +239,11 @@ static void follow_history(struct release_look *l, uint64_t seen_number)
             begin(l, h->entries[i - 1], entry->created_at);
         if (!is_watched(l->release))
             continue;
-        l->watch->corrected |= l->watch->suspect_ms != 0 && entry->number != l->release->number;
+        l->release->corrected |= l->watch->suspect_ms != 0 && entry->number != l->release->number;
         l->watch->step_ms = l->env->now_ms;
         l->release->number = entry->number;
         l->release->batch = entry->batch;
     }
-}
-
-/* ---- hosts ---- */
-
-/* A proxy that is only reported may be full because the release hangs. */
-static bool has_fault(const Skep__Node *node)
-{
-    return node_is_lost(node) || node_is_shutting_down(node) ||
-           (node->fitness != NULL && node->fitness->fault != HOST_CHECK(NONE) &&
-            !node->fitness->recovering &&
-            (node->fitness->fault != HOST_CHECK(PROXY) || node_unfit_for_visitors(node)));
-}
-
-static bool is_counted_on(const Skep__Node *node)
-{
-    return !has_fault(node) && !node_is_drained(node);
-}
-
-/* Tells whether a host may have failed without having a verdict yet. */
-static bool doubts_hosts(const struct core_env *env, uint64_t suspect_ms)
-{
-    if (env->heartbeat == NULL ||
-        env->now_ms >= suspect_ms + fitness_scale_ms(env->store, HOSTS_MS_MAX))
-        return false;
-    EACH_OBJECT (Skep__Node, node, env->store, SKEP__KIND__KIND_NODE) {
-        uint64_t heard_ms = 0;
-
-        if (!is_counted_on(node))
-            continue;
-        const Skep__NodeHealth *health = env->heartbeat(env->dispatcher_ctx, node->id, &heard_ms);
-
-        if (heard_ms < suspect_ms)
-            return true;
-        for (size_t i = 0; health != NULL && i < health->n_checks; i++) {
-            const Skep__HostCheck *c = health->checks[i];
-
-            if (c->result == CHECK_RESULT(FAILS) && !c->by_load &&
-                (c->node_id[0] == '\0' || is_counted_on(store_node(env->store, c->node_id))))
-                return true;
-        }
-    }
-    return false;
 }
 
 /* ---- the verdict ---- */
@@ -317,7 +346,7 @@ static void watch_release(const struct releases *r, struct release_look *l, stru
     list_members(l);
     const Skep__Node *failed = r->failed_at >= l->release->started_at
                                    ? store_node(l->env->store, r->failed_node.s)
-                                   : release_evicting_host(l);
+                                   : stored_failed_host(l);
 
     if (failed != NULL)
         leave_unjudged(l, arena_printf(l->arena, "host %s failed meanwhile; see 'ctl status'",

@@ -90,9 +90,10 @@ static char *describe(const struct release_look *l, const struct visited *v, str
                         c.failed, c.requests, v->route);
 }
 
-static struct recent_count rise_of(const struct release_watch *w, const struct visited *v)
+static struct recent_count rise_of(const struct release_look *l, const struct visited *v)
 {
-    const bool waits = v->baseline_ppm > DOUBTFUL_PPM || w->corrected;
+    const struct release_watch *w = l->watch;
+    const bool waits = v->baseline_ppm > DOUBTFUL_PPM || l->release->corrected;
 
     if (v->baseline_ppm > FAILING_PPM)
         return (struct recent_count){ 0 };
@@ -105,7 +106,7 @@ const char *release_failing_requests(const struct release_look *l, bool confirm)
     const char *text = NULL;
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
-        const struct recent_count rise = rise_of(w, v);
+        const struct recent_count rise = rise_of(l, v);
         const struct recent_count later = recent_since(v->recent, w->suspect_ms);
 
         if (rise.failed == 0 || (confirm && later.failed == 0) ||
@@ -123,7 +124,7 @@ const char *release_failing_requests(const struct release_look *l, bool confirm)
 bool release_lacks_requests(const struct release_look *l)
 {
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
-        if (rise_of(l->watch, v).failed > 0 &&
+        if (rise_of(l, v).failed > 0 &&
             recent_since(v->recent, l->watch->suspect_ms).requests < ACQUITTAL_MIN)
             return true;
     }

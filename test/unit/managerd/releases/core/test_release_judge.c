@@ -237,6 +237,51 @@ TEST(a_failed_host_ends_the_watch)
     has_image("web", "web:2");
 }
 
+/* The verdict stays, as it does when healing is off, so the fault has no time. */
+static void report_fault(const char *name)
+{
+    Skep__Node node = *store_node(w->store, disks_node(d, name));
+    Skep__Fitness fitness = SKEP__FITNESS__INIT;
+
+    fitness.fault = SKEP__HOST_CHECK__KIND__ENGINE;
+    node.fitness = &fitness;
+    store_tx_update(w->tx, &node.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+TEST_LOOP(a_new_leader_knows_of_a_host_that_has_just_failed, 0, 3)
+{
+    send("web", "web:2", WEB);
+    noise_percent = 100;
+    visit(3 * _i);
+    (_i == 2 ? report_fault : lose)("n1");
+    world_change_leader(w);
+    ends_as(RELEASE(UNJUDGED), "host n1 failed");
+    has_image("web", "web:2");
+}
+
+TEST(a_new_leader_lets_a_correction_roll_out)
+{
+    per_second = 100;
+    send("web", "bad:2", WEB);
+    visit(5);
+    send("web", "warm-20:3", WEB);
+    visit(1);
+    world_change_leader(w);
+    ends_as(RELEASE(PASSED), "");
+}
+
+TEST(a_host_that_failed_before_the_release_excuses_nothing)
+{
+    report_fault("n1");
+    visit(20);
+    send("web", "bad:2", WEB);
+    visit(4);
+    lose("n1");
+    world_change_leader(w);
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+}
+
 static uint64_t silent_ms;
 
 static const Skep__NodeHealth *last_heard(void *ctx, const char *node_id, uint64_t *ret_heard_ms)
