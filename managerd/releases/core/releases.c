@@ -85,26 +85,39 @@ static void list_members(struct release_look *l)
 /* ---- hosts ---- */
 
 /* A proxy that is only reported may be full because the release hangs. */
+static bool fails_check(const Skep__Node *node)
+{
+    return node->fitness != NULL && node->fitness->fault != HOST_CHECK(NONE) &&
+           !node->fitness->recovering &&
+           (node->fitness->fault != HOST_CHECK(PROXY) || node_unfit_for_visitors(node));
+}
+
 static bool has_fault(const Skep__Node *node)
 {
-    return node_is_lost(node) || node_is_shutting_down(node) ||
-           (node->fitness != NULL && node->fitness->fault != HOST_CHECK(NONE) &&
-            !node->fitness->recovering &&
-            (node->fitness->fault != HOST_CHECK(PROXY) || node_unfit_for_visitors(node)));
+    return node_is_lost(node) || node_is_shutting_down(node) || fails_check(node);
+}
+
+/* A joining host's state is unknown until it is ready for the first time. */
+static bool is_in_use(const Skep__Node *node)
+{
+    return !node_is_drained(node) && !node_has_state(node, SKEP__NODE_STATE__NODE_UNKNOWN);
 }
 
 static bool is_counted_on(const Skep__Node *node)
 {
-    return !has_fault(node) && !node_is_drained(node);
+    return !has_fault(node) && is_in_use(node);
 }
 
-/* A host can go down between the deployment and a new leader's first look. */
-static void note_absent_hosts(const struct release_look *l)
+static void note_absent_hosts(const struct release_look *l, bool begins)
 {
     Skep__Release *r = l->release;
 
+    r->absent_nodes = NULL;
+    r->n_absent_nodes = 0;
     EACH_OBJECT (Skep__Node, node, l->env->store, SKEP__KIND__KIND_NODE) {
-        const bool just_now = node_is_down(node) && node->status->since >= r->started_at &&
+        /* A host can go down between the deployment and a new leader's first look. */
+        const bool just_now = begins && node_is_down(node) && !fails_check(node) &&
+                              node->status->since >= r->started_at &&
                               node->status->since <= l->env->wall_ns;
 
         if (!is_counted_on(node) && !just_now && r->n_absent_nodes < ABSENT_MAX)
@@ -118,7 +131,7 @@ static const Skep__Node *stored_failed_host(const struct release_look *l)
     const Skep__Release *r = l->release;
 
     EACH_OBJECT (Skep__Node, node, l->env->store, SKEP__KIND__KIND_NODE) {
-        if (has_fault(node) && !node_is_drained(node) && r->n_absent_nodes < ABSENT_MAX &&
+        if (has_fault(node) && is_in_use(node) && r->n_absent_nodes < ABSENT_MAX &&
             !text_list_has(r->absent_nodes, r->n_absent_nodes, node->id))
             return node;
     }
@@ -204,7 +217,7 @@ static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_
             LIST_ADD(l->arena, r->n_ailing, r->ailing, m->service->id);
     }
     release_note_baselines(l, base);
-    note_absent_hosts(l);
+    note_absent_hosts(l, true);
     if (resumed && before != NULL && before->state == RELEASE(FAILED)) {
         /* It is the same release again, so it is compared with the same past. */
         r->base_number = before->base_number;
@@ -353,6 +366,7 @@ static void watch_release(const struct releases *r, struct release_look *l, stru
                                        object_name(&failed->base)));
     else
         judge(l, tx);
+    note_absent_hosts(l, false);
     if (l->release->state >= RELEASE(TAKEN_BACK))
         release_note_tasks(l);
 }
@@ -422,7 +436,8 @@ static void core_on_event(void *core, const struct store_event *ev)
 {
     struct releases *r = core;
 
-    if (ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_PROJECT)
+    if (ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_PROJECT ||
+        ev->kind == SKEP__KIND__KIND_NODE)
         r->due_ms = 0;
     if (ev->before == NULL)
         return;
@@ -433,7 +448,6 @@ static void core_on_event(void *core, const struct store_event *ev)
         is_counted_on((const Skep__Node *)ev->before) && has_fault((const Skep__Node *)ev->after)) {
         (void)snprintf(r->failed_node.s, sizeof(r->failed_node.s), "%s", object_id(ev->after));
         r->failed_at = ev->wall_ns;
-        r->due_ms = 0;
     }
 }
 

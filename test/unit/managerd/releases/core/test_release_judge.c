@@ -271,12 +271,41 @@ TEST(a_new_leader_lets_a_correction_roll_out)
     ends_as(RELEASE(PASSED), "");
 }
 
-TEST(a_host_that_failed_before_the_release_excuses_nothing)
+TEST(a_new_leader_knows_of_a_host_that_came_back_and_failed_again)
+{
+    world_node_connect(w, disks_node(d, "n1"), false);
+    visit(20);
+    send("web", "web:2", WEB);
+    visit(2);
+    world_node_connect(w, disks_node(d, "n1"), true);
+    visit(2);
+    lose("n1");
+    world_change_leader(w);
+    ends_as(RELEASE(UNJUDGED), "host n1 failed");
+}
+
+TEST(a_host_that_was_never_ready_excuses_nothing)
+{
+    send("web", "bad:2", WEB);
+    visit(1);
+    world_node_add(w, "new");
+    Skep__Node node = *store_node(w->store, "new");
+    Skep__NodeStatus unknown = SKEP__NODE_STATUS__INIT;
+
+    node.status = &unknown;
+    store_tx_update(w->tx, &node.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    visit(1);
+    world_node_connect(w, "new", false);
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+}
+
+TEST_LOOP(a_host_that_failed_before_the_release_excuses_nothing, 0, 2)
 {
     report_fault("n1");
     visit(20);
     send("web", "bad:2", WEB);
-    visit(4);
+    visit(4 * _i);
     lose("n1");
     world_change_leader(w);
     ends_as(RELEASE(TAKEN_BACK), "requests");
