@@ -185,12 +185,28 @@ static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
     return broken(w, e, "O11: a task is stopped before its successor can take over", t->id);
 }
 
+static bool raises_restarts(const struct world *w, const Skep__Task *t)
+{
+    struct store_iter it;
+    bool follows = false;
+
+    for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (!same_slot(o, t) || o->attempt >= t->attempt)
+            continue;
+        if (o->restarts + o->status->local_restarts >= t->restarts)
+            return false;
+        follows |= o->attempt + 1 == t->attempt;
+    }
+    return follows;
+}
+
 /* O12: only a task's own end uses up an attempt. */
 static int check_attempt(const struct world *w, const Skep__Task *t, struct err *e)
 {
     struct store_iter it;
 
-    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED)
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED && !raises_restarts(w, t))
         return 0;
     for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;
          o = store_iter_next(&it)) {
