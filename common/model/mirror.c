@@ -167,6 +167,13 @@ const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Sk
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
     const char *own = cause_at(a, first, active), *other = cause_at(a, second, standby);
 
+    for (size_t i = 0; m->in_doubt && m->formatted && i < m->n_sides; i++) {
+        const Skep__MirrorSide *side = m->sides[i];
+
+        if (mirror_side_is_current(side) && !side->whole)
+            return arena_printf(a, "the managers were restored, and node %s has reported no copy",
+                                side->hostname);
+    }
     if (m->in_doubt)
         return "the managers were restored, and not all of its hosts have reported since";
     /* The other side comes first, because its fault often explains the active side's error. */

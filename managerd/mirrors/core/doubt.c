@@ -127,6 +127,13 @@ static bool is_deleted(const Skep__MirrorStatus *status)
            !status->stored->active && status->stored->peer == NULL;
 }
 
+bool doubt_awaits(const Skep__Node *node)
+{
+    const Skep__NodeDescription *d = node->description;
+
+    return d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0';
+}
+
 /* Tells whether all hosts have reported, and none has a disk: the mirror was removed after the
  * backup. */
 static bool is_gone(const struct look *l)
@@ -138,10 +145,9 @@ static bool is_gone(const struct look *l)
             return false;
     }
     EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
-        const Skep__NodeDescription *d = node->description;
         const Skep__MirrorReport *report = look_report(l, node->id);
 
-        if (report == NULL && d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0')
+        if (report == NULL && doubt_awaits(node))
             return false;
         for (size_t i = 0; report != NULL && i < report->n_statuses; i++) {
             if (same(report->statuses[i]->id, l->m->id) && !is_deleted(report->statuses[i]))

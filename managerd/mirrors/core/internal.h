@@ -116,6 +116,8 @@ bool assign_removes_former(const struct store *s, const Skep__Mirror *m);
 
 bool doubt_is_restored(const struct store *s);
 bool doubt_applies(const struct store *s, const Skep__Mirror *m);
+/* Tells whether a mirror could have moved to this node after the managers' backup. */
+bool doubt_awaits(const Skep__Node *node);
 /* Adopts what the hosts know better. Returns false if the rule may decide. */
 bool doubt_settle(struct look *l);
 /* Stores one mirror that only the hosts know. Returns true if it has added to tx. */

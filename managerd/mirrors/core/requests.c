@@ -202,6 +202,48 @@ static int force(const struct control_env *env, const Skep__Volume *v, const Ske
                    volume_name(v), active->hostname);
 }
 
+static bool has_no_copy(const struct store *s, const Skep__MirrorSide *side)
+{
+    return node_of(s, side) == NULL || !side->whole;
+}
+
+/* A manager cannot be removed, and the last one cannot be demoted. */
+static const char *steps_before_removal(const struct store *s, const Skep__Node *node)
+{
+    if (node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER)
+        return "";
+    EACH_OBJECT (Skep__Node, other, s, SKEP__KIND__KIND_NODE) {
+        if (other != node && other->spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER)
+            return "demote it, ";
+    }
+    return "promote another node, demote this one, ";
+}
+
+/* A disk may only be unmounted, so the mirror counts as lost only when the nodes of its current
+ * sides have been removed. Other copies and backups can be used from then on. */
+static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, struct err *e)
+{
+    const Skep__MirrorSide *active = mirror_active_side(m);
+    const Skep__Node *node = node_of(s, active);
+    const char *remedy = "repair or mount the disk";
+
+    if (node == NULL)
+        node = node_of(s, mirror_standby_side(m));
+    if (active->whole)
+        remedy = "let the removed host join again";
+    EACH_OBJECT (Skep__Node, other, s, SKEP__KIND__KIND_NODE) {
+        if (doubt_applies(s, m) && doubt_awaits(other) && !node_is_ready(other))
+            return err_set(e, ERR_PRECONDITION,
+                           "no host that is ready has a whole copy, but the mirror may have moved "
+                           "since the managers' backup; start node %s, or remove it if it is gone",
+                           object_name(&other->base));
+    }
+    return err_set(e, ERR_PRECONDITION,
+                   "no host that is ready has a whole copy; %s, or if its data is gone for good, "
+                   "%srun 'ctl node rm --force %s', rejoin it and see 'ctl status'",
+                   remedy, steps_before_removal(s, node), object_name(&node->base));
+}
+
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,
                             const Skep__VolumeFailoverRequest *req, struct store_tx *tx,
                             struct err *e)
@@ -221,13 +263,8 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
     if (!doubt && (req->force || active->hangs) && active->whole &&
         !node_is_down(node_of(s, active)))
         return force(env, v, m, tx, e);
-    if (!stays && node_is_ready(node_of(s, active)) &&
-        (node_of(s, standby) == NULL || !standby->whole))
-        return err_set(
-            e, ERR_PRECONDITION,
-            "no host that is ready has a whole copy; repair or mount the disk, or if its "
-            "data is gone for good, run 'ctl node rm --force %s' and restore a backup",
-            active->hostname);
+    if (has_no_copy(s, active) && has_no_copy(s, standby) && !mirrors_is_lost(s, m))
+        return refuse_without_copy(s, m, e);
     if ((stays && !doubt) || other == NULL || (other->whole && !node_is_down(node_of(s, other))))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s is mirrored, and node %s is not down; 'ctl volume move' loses no "

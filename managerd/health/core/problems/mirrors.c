@@ -46,8 +46,9 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
 
     if (MIRROR_IS(m, IN_DOUBT))
         return arena_printf(s->arena,
-                            "Start them, and let those that the managers do not know join again. "
-                            "If one is gone, 'ctl volume failover %s' says what is left",
+                            "Start the hosts that are down, and let those that the managers do not "
+                            "know join again. If a host or its copy is gone, 'ctl volume failover "
+                            "%s' says what is left",
                             s->name);
     if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";

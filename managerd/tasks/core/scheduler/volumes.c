@@ -509,7 +509,8 @@ static void follow_mirror(struct planner *p, const struct want *w, const char *n
     } else if (unlisted != NULL) {
         wait_for(p, arena_printf(p->a,
                                  "the managers were restored, and mirror %s may have the data of "
-                                 "volume %s; the task starts when the mirror is available",
+                                 "volume %s; the task starts when the mirror is available, and "
+                                 "'ctl status' says what it waits for",
                                  object_name(&unlisted->base), w->use->name));
     } else if (w->use->mirror == NULL || w->data.count > 1) {
         return;

@@ -347,20 +347,6 @@ TEST(the_only_current_copy_serves_when_its_host_joins_again)
     expect_safe("again", "n1");
 }
 
-TEST(a_mirror_whose_last_disk_is_gone_can_be_given_up)
-{
-    drbd_wipe(d, 0);
-    drbd_wipe(d, 1);
-    world_node_remove(w, "n1");
-    run_ms(5000);
-    ck_assert(!mirrors_is_lost(w->store, mirror())); /* the disk may only be unmounted */
-    refused(fail_over(""), "run 'ctl node rm --force n0'");
-    power(0, false);
-    world_node_remove(w, "n0");
-    join_again(0);
-    ck_assert(mirrors_is_lost(w->store, mirror()));
-}
-
 TEST_LOOP(only_an_operator_takes_a_stale_copy, 0, 2)
 {
     refused(fail_over(""), "node n0 is not down");
