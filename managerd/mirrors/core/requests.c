@@ -223,14 +223,14 @@ static const char *steps_before_removal(const struct store *s, const Skep__Node 
  * sides have been removed. Other copies and backups can be used from then on. */
 static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, struct err *e)
 {
-    const Skep__MirrorSide *active = mirror_active_side(m);
-    const Skep__Node *node = node_of(s, active);
-    const char *remedy = "repair or mount the disk";
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    const Skep__Node *node = node_of(s, node_of(s, active) != NULL ? active : standby);
+    const char *remedy = "repair or mount the disk", *name = object_name(&node->base);
 
-    if (node == NULL)
-        node = node_of(s, mirror_standby_side(m));
-    if (active->whole)
-        remedy = "let the removed host join again";
+    if (active->whole || (standby != NULL && standby->whole))
+        remedy = "mount the disk or rejoin the removed host";
+    if (strlen(name) > ID_CHARS) /* the message would be cut */
+        name = node->id;
     EACH_OBJECT (Skep__Node, other, s, SKEP__KIND__KIND_NODE) {
         if (doubt_applies(s, m) && doubt_awaits(other) && !node_is_ready(other))
             return err_set(e, ERR_PRECONDITION,
@@ -239,9 +239,9 @@ static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, str
                            object_name(&other->base));
     }
     return err_set(e, ERR_PRECONDITION,
-                   "no host that is ready has a whole copy; %s, or if its data is gone for good, "
+                   "no host that is ready has a whole copy; %s, or if the data is gone for good, "
                    "%srun 'ctl node rm --force %s', rejoin it and see 'ctl status'",
-                   remedy, steps_before_removal(s, node), object_name(&node->base));
+                   remedy, steps_before_removal(s, node), name);
 }
 
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,

@@ -11,6 +11,16 @@ static void lose_both_copies(void)
     run_ms(5000);
 }
 
+static void remove_last_copy(void)
+{
+    power(0, false);
+    power(1, false);
+    world_node_remove(w, "n1");
+    drbd_lose_disks(d, 0);
+    power(0, true);
+    run_ms(5000);
+}
+
 static void promote(const char *id)
 {
     Skep__Node *node = copy_of(&store_node(w->store, id)->base);
@@ -53,6 +63,26 @@ TEST(a_manager_is_to_become_a_worker_before_its_removal)
                            "rejoin it and see 'ctl status'");
     promote("n2");
     refused(fail_over(""), "good, demote it, run 'ctl node rm --force n0'");
+}
+
+TEST(a_removed_host_with_all_writes_is_asked_for)
+{
+    remove_last_copy();
+    refused(fail_over(""), "rejoin the removed host");
+    join_again(1);
+    run_ms(20000);
+    expect_serving("again");
+}
+
+TEST_LOOP(a_long_host_name_does_not_cut_the_advice, 0, 2)
+{
+    remove_last_copy();
+    promote("n0");
+    Skep__Node *node = copy_of(&store_node(w->store, "n0")->base);
+
+    node->description->hostname = arena_printf(&arena, "%0*d", _i == 0 ? ID_CHARS : 63, 0);
+    put(&node->base);
+    refused(fail_over(""), "0', rejoin it and see 'ctl status'");
 }
 
 TEST_LOOP(restored_managers_ask_for_the_host_that_may_have_the_mirror, 0, 2)

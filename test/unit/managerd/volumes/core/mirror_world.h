@@ -165,8 +165,9 @@ static inline void run_steps(const char *node)
         (void)mover_report(w.mover, node, &report);
 }
 
-/* Lists the node's own disk, and `mirror` unless that is NULL. */
-static inline void send_list(const char *node, const char *mirror)
+/* Lists the node's own disk, and `mirror` unless that is NULL. Returns whether the node is told
+ * that something is missing, which makes it list again. */
+static inline bool send_list(const char *node, const char *mirror)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     Skep__VolumeInventoryRequest req = SKEP__VOLUME_INVENTORY_REQUEST__INIT;
@@ -196,6 +197,7 @@ static inline void send_list(const char *node, const char *mirror)
     ck_assert_msg(inventory_record(&env, &in, w.tx, &w.e) == 0, "%s", w.e.message);
     if (store_tx_action_count(w.tx) > 0)
         ck_assert_msg(world_apply(&w, w.tx) == 0, "%s", w.e.message);
+    return in.missing;
 }
 
 static inline const Skep__Mirror *the_mirror(void)

@@ -162,7 +162,7 @@ TEST_LOOP(restored_managers_find_a_volume_that_left_a_deleted_mirror, 0, 2)
     lose_active_copy();
     if (_i == 1)
         find(active(), "data", "")->identity = keep(id_from_prng(&w.prng).s);
-    send_list(active(), NULL);
+    ck_assert_int_eq(send_list(active(), NULL), _i == 1);
     ck_assert_str_eq(volume("data")->mirror_id, _i == 0 ? "" : the_mirror()->id);
 }
 

@@ -1,6 +1,7 @@
 /* Tests which volumes lie on which mirror. */
 #include "managerd/model/volume_moves.h"
 #include "managerd/requests/core/mirror_checks.h"
+#include "managerd/health/core/problems/problems.h"
 #include "test/unit/managerd/volumes/core/mirror_world.h"
 
 FIXTURE(setup, teardown);
@@ -241,6 +242,65 @@ TEST(a_task_names_the_volume_that_keeps_a_lost_mirror)
     ck_assert_int_eq(world_change(&w, control_volume_release, &release.base), 0);
     run_s(2);
     ck_assert_str_ne(mirrors_named(w.store, "shop")->id, first);
+}
+
+static const char *status_text(void)
+{
+    const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct problem_facts facts = { .store = w.store, .now_ns = w.wall_ns, .health = &health };
+    struct problems p = { 0 };
+    const char *text = "";
+
+    problems_check(&p, &facts);
+    for (size_t i = 0; i < p.list->n_open; i++)
+        text = arena_printf(&arena, "%s%s\n", text, p.list->open[i]->detail);
+    problems_deinit(&p);
+    return text;
+}
+
+static void join_again(const char *old, const char *id)
+{
+    world_node_add(&w, id);
+    describe(id, arena_printf(&arena, "hostname=%s engine.version=28", old));
+    for (struct folder *f = folders; f < folders + FOLDERS_MAX; f++)
+        f->disk = same(f->disk, old) ? id : f->disk;
+    send_list(id, NULL);
+}
+
+TEST(the_status_offers_a_copy_on_a_rejoined_host_of_a_lost_mirror)
+{
+    deploy("db", DATA VOLUME(1, "wal"));
+    run_s(5);
+    deploy("db", MIRROR DATA VOLUME(1, "wal"));
+    run_s(10);
+    const char *a = active(), *b = keep(mirror_standby_side(the_mirror())->node_id);
+    Skep__Volume v = *volume("data");
+
+    v.archived_at = w.wall_ns;
+    store_tx_update(w.tx, &v.base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    world_node_connect(&w, b, false);
+    world_node_connect(&w, a, false);
+    world_node_remove(&w, b);
+    world_node_remove(&w, a);
+    run_s(60);
+    join_again(a, "a");
+    join_again(b, "b");
+    run_s(60);
+    contains(status_text(), "ctl backup import");
+    contains(status_text(), "ctl volume failover data@");
+    Skep__VolumeFailoverRequest failover = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    uint64_t copied = find("a", "data", volume("data")->copies[0]->id)->writes;
+
+    acknowledged = copied;
+    failover.ref = arena_printf(&arena, "data@%s", a);
+    ck_assert_msg(world_change(&w, control_volume_failover, &failover.base) == 0, "%s",
+                  w.e.message);
+    for (int i = 0; i < 10; i++) {
+        run_steps("a");
+        run_s(1);
+    }
+    ck_assert_uint_gt(acknowledged, copied);
 }
 
 /* ---- moving on and off ---- */
