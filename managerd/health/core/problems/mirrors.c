@@ -49,7 +49,7 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
                             "Start the hosts that are down, and let those that the managers do not "
                             "know join again. If a host or its copy is gone, 'ctl volume failover "
                             "%s' says what is left",
-                            s->name);
+                            mirrors_may_hide_data(s->store, m) ? s->name : "VOLUME");
     if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";
     if (mirrors_is_lost(s->store, m) && !node_is_ready(d->second))

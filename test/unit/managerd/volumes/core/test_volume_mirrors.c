@@ -258,6 +258,24 @@ static const char *status_text(void)
     return text;
 }
 
+/* The mirror's own name means nothing to a failover once its nodes have been removed. */
+TEST(the_status_of_a_lost_mirror_in_doubt_asks_for_a_volume)
+{
+    deploy("db", MIRROR DATA);
+    run_s(5);
+    Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&arena, &the_mirror()->base);
+
+    m->in_doubt = true;
+    mirrors_set_label(&arena, m, MIRRORS_UNLISTED, true);
+    store_tx_update(w.tx, &m->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    contains(status_text(), "'ctl volume failover db'");
+    for (size_t i = 0; i < m->n_sides; i++)
+        store_tx_remove(w.tx, SKEP__KIND__KIND_NODE, m->sides[i]->node_id, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    contains(status_text(), "'ctl volume failover VOLUME'");
+}
+
 static void join_again(const char *old, const char *id)
 {
     world_node_add(&w, id);
