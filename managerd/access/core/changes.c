@@ -4,6 +4,7 @@
 
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "common/model/service_name.h"
 #include "managerd/access/core/fields.h"
 #include "managerd/access/core/images.h"
 #include "managerd/access/core/scope.h"
@@ -171,7 +172,7 @@ static const Skep__ServiceSpec *find_original(const struct scope *c, const Skep_
     if (name == NULL || compose_label(spec, COMPOSE_LABEL_ONE_OFF) == NULL)
         return NULL;
     const Skep__Service *original = store_service_named(
-        c->store, arena_printf(c->arena, "%s_%s", access_stack_label(spec->annotations), name));
+        c->store, stack_service_name(c->arena, access_stack_label(spec->annotations), name));
 
     if (original == NULL || access_check_enter(c->store, c->grants, original->spec, &ignored) < 0)
         return NULL;

@@ -406,6 +406,14 @@ TEST(what_an_admin_has_deployed_may_stay)
                        LABEL(2, PROJECT_LABEL_SERVICE, "web")));
 }
 
+TEST(a_run_finds_a_service_whose_name_has_a_dot)
+{
+    ALLOWED(create(admin, "shop_web-test", GIVEN));
+    ALLOWED(create(deployer, "shop_run",
+                   GIVEN LABEL(1, COMPOSE_LABEL_ONE_OFF, "True")
+                       LABEL(2, PROJECT_LABEL_SERVICE, "web.test")));
+}
+
 TEST(a_hostname_takes_no_name_in_a_shared_network)
 {
     ALLOWED(create(admin, "shop_web", NETWORK "shared" C "hostname=web"));
