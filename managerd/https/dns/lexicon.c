@@ -51,7 +51,7 @@ int lexicon_check_installed(const char *provider, struct err *e)
 static const char *const *environment(const struct provider *p)
 {
     /* lexicon would download the list of public suffixes on every start. These two proxies are no
-     * URLs, so that it contacts nobody and takes the list that it came with. */
+     * URLs, so that it contacts nobody and takes the list on this host. */
     static const char *const fixed[] = { HELPER_PATH, "https://publicsuffix.org_proxy=/",
                                          "https://raw.githubusercontent.com_proxy=/",
                                          "TLDEXTRACT_CACHE_PATH=", "PYTHONDONTWRITEBYTECODE=1" };
@@ -194,6 +194,10 @@ const char *lexicon_explain(const struct provider *p, int status, const char *er
                             "lexicon lacks a Python module for %s; on every manager, install it "
                             "(python3-boto3 for route53, python3-zeep for gransy)",
                             p->settings->provider);
+    /* Debian's newer tldextract has no list of its own, and only recommends this package. */
+    if (strstr(errors, ".tld_set_snapshot") != NULL)
+        return "lexicon lacks the list of public suffixes; run 'apt install publicsuffix' on every "
+               "manager";
     if (cause != NULL)
         return cause;
     if (strcmp(p->settings->provider, "gandi") == 0 &&

@@ -9,7 +9,7 @@ disk=$(deploy/debian_root.sh "$1")
 # shellcheck disable=SC2016
 wanted=$(deploy/debian_root.sh "$1" make -s --eval 'wanted: ; @echo $(DEB_BUILD)' wanted 2>/dev/null)
 wanted+=" dpkg-dev docker.io rsync tzdata haproxy uacme ca-certificates restic drbd-utils e2fsprogs ansible-core"
-if [ "$1" = debian12 ]; then wanted+=" lexicon python3-dnspython python3-boto3 python3-zeep"; else wanted+=" docker-cli docker-buildx tzdata-legacy"; fi
+if [ "$1" = debian12 ]; then wanted+=" lexicon publicsuffix python3-dnspython python3-boto3 python3-zeep"; else wanted+=" docker-cli docker-buildx tzdata-legacy"; fi
 
 if ! grep -qsxF "$wanted" "$disk/srv/packages/wanted"; then
     deploy/debian_root.sh "$1" deploy/deps.sh systemd systemd-sysv dbus openssh-server python3 sudo iproute2 nftables procps

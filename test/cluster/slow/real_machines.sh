@@ -67,7 +67,8 @@ END
 cp "$outside/s3.env" "$MACHINES/site"
 
 readme_says 1 || finish
-! grep -qx VERSION_CODENAME=bookworm /etc/os-release || check "the host with skep_dns has lexicon" on m1 lexicon --version
+! grep -qx VERSION_CODENAME=bookworm /etc/os-release || check "the host with skep_dns has lexicon and the public suffixes" \
+    on m1 'lexicon --version && test -s /usr/share/publicsuffix/effective_tld_names.dat'
 check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
 prepare_all 'domain shop.example.com; registry-images' || finish
 readme_says 2 || finish

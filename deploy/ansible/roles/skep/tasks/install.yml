@@ -15,7 +15,7 @@
 - name: Install the program for DNS records
   skep_packages:
     step: prepare
-    optional: [lexicon, python3-dnspython, python3-boto3, python3-zeep]
+    optional: [lexicon, publicsuffix, python3-dnspython, python3-boto3, python3-zeep]
   when: skep_dns | bool and skep_profile.system != 'debian13'
 
 - name: Say how Debian 13 gets that program

@@ -30,6 +30,9 @@ static const char *const causes[][2] = {
     { "KeyError: <DNS name md4.>", "ALGORITHM:NAME:SECRET" },
     { "AuthenticationError: No DDNS server provided, use --ddns-server", "DDNS_SERVER must be" },
     { "ConnectionRefusedError: [Errno 111] Connection refused", "TCP port 53" },
+    { "FileNotFoundError: [Errno 2] No such file or directory: "
+      "'/usr/lib/python3/dist-packages/tldextract/.tld_set_snapshot'",
+      "apt install publicsuffix" },
     { "OSError: something new", "something new" },
 };
 
