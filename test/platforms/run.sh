@@ -20,7 +20,15 @@ build12() {
     fi
 }
 
-export -f build12 # part runs programs, not functions
+# Debian 13 has no lexicon, but Debian 12's packages of it are pure Python. Without them, its tests would be skipped there.
+install_lexicon() {
+    deploy/debian_root.sh debian13 dpkg -s lexicon 2>/dev/null | grep -q 'ok installed' && return
+    env -C build/debian13 apt-get -qq -o APT::Sandbox::User=root download lexicon python3-lexicon &&
+        deploy/debian_root.sh debian13 sh -ec 'apt-get -qq update
+            DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends ./build/*lexicon_*.deb publicsuffix python3-boto3'
+}
+
+export -f build12 install_lexicon # part runs programs, not functions
 
 stage_build() {
     local part_always=1
@@ -29,7 +37,10 @@ stage_build() {
         part_in "$on13" "13 build" sh -c "make -s -j$jobs all && make -s deb && make -s -j$jobs unit-plain-programs"
 }
 
-stage_unit() { part_in "$on13" "13 unit" make -s unit-plain; }
+stage_unit() {
+    ! grep -qx VERSION_CODENAME=bookworm /etc/os-release || part_always=1 part "13 lexicon" bash -c install_lexicon
+    part_in "$on13" "13 unit" make -s unit-plain
+}
 
 stage_clusters() {
     local containerd="$on13 env LAB_IMAGE_STORE=containerd"
