@@ -25,7 +25,8 @@ install_lexicon() {
     deploy/debian_root.sh debian13 dpkg -s lexicon 2>/dev/null | grep -q 'ok installed' && return
     env -C build/debian13 apt-get -qq -o APT::Sandbox::User=root download lexicon python3-lexicon &&
         deploy/debian_root.sh debian13 sh -ec 'apt-get -qq update
-            DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends ./build/*lexicon_*.deb publicsuffix python3-boto3'
+            DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends ./build/*lexicon_*.deb \
+                publicsuffix python3-boto3 python3-dnspython knot'
 }
 
 export -f build12 install_lexicon # part runs programs, not functions
