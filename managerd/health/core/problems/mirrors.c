@@ -39,17 +39,30 @@ static const char *advice_after_setback(const struct scan *s, const Skep__Mirror
                         state);
 }
 
+/* For a lost mirror, a failover does not only report: it takes any other copy of the volume. */
+static const char *advice_if_in_doubt(const struct scan *s, const Skep__Mirror *m)
+{
+    const char *otherwise =
+        mirrors_is_lost(s->store, m)
+            ? "use 'ctl backup restore', or go on with an older copy by 'ctl volume failover "
+              "VOLUME'"
+            : arena_printf(s->arena, "'ctl volume failover %s' says what is left",
+                           mirrors_may_hide_data(s->store, m) ? s->name : "VOLUME");
+
+    return arena_printf(s->arena,
+                        "Start the hosts that are down, and let those that the managers do not "
+                        "know join again. If a host or its copy is gone, %s",
+                        otherwise);
+}
+
 static const char *advice_if_unavailable(const struct scan *s, const struct data_facts *d)
 {
     const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
+    bool second_has_all = mirror_side_is_current(second) && second->whole && d->second != NULL;
 
     if (MIRROR_IS(m, IN_DOUBT))
-        return arena_printf(s->arena,
-                            "Start the hosts that are down, and let those that the managers do not "
-                            "know join again. If a host or its copy is gone, 'ctl volume failover "
-                            "%s' says what is left",
-                            mirrors_may_hide_data(s->store, m) ? s->name : "VOLUME");
+        return advice_if_in_doubt(s, m);
     if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";
     if (mirrors_is_lost(s->store, m) && !node_is_ready(d->second))
@@ -57,11 +70,12 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
                "backup restore'";
     if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second))
         return advice_after_setback(s, second);
-    if (first != NULL && !first->whole && node_is_ready(d->active) &&
-        !(mirror_side_is_current(second) && second->whole && d->second != NULL))
-        return "Repair or mount that disk. If its data is gone, 'ctl volume failover VOLUME' says "
-               "what is left";
-    if (!mirror_side_is_current(second) || second->went_back != NULL || d->second == NULL)
+    if (first != NULL && !first->whole && !second_has_all && !mirrors_is_lost(s->store, m))
+        return arena_printf(s->arena,
+                            "Repair or mount the disk on %s. If its data is gone, 'ctl volume "
+                            "failover VOLUME' says what is left",
+                            (d->active != NULL ? first : second)->hostname);
+    if (!second_has_all || second->went_back != NULL)
         return arena_printf(s->arena,
                             "Only %s has all its writes, so %s. If it is gone, "
                             "'ctl volume failover VOLUME' says what is left",

@@ -127,6 +127,8 @@ char *volume_words_mirror(struct arena *a, const struct scheduler *s, const stru
     if (v != NULL)
         return arena_printf(a, "mirror %s is lost, and is replaced once no volume needs it: %s",
                             name, volume_words_blocked(a, s, g, v));
+    if (mirrors_is_stranded(s->store, m))
+        return arena_printf(a, "mirror %s has no host; 'ctl status' says what it waits for", name);
     if (n == NULL)
         return arena_printf(a, "mirror %s is changing its host; the task starts when that is done",
                             name);

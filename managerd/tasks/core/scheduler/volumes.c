@@ -420,7 +420,7 @@ static void wait_for_mirror(struct planner *p, const char *name, const Skep__Mir
 {
     wait_for(p, volume_words_mirror(p->a, p->r->s, p->item->group, name, m));
     p->plan.moving = m == NULL || (m->error[0] == '\0' && mirrors_host(p->r->s->store, m) == NULL &&
-                                   !mirrors_is_lost(p->r->s->store, m));
+                                   !mirrors_is_stranded(p->r->s->store, m));
 }
 
 static bool slot_has_run(const struct planner *p)

@@ -1,5 +1,7 @@
 /* Follows the advice for a mirror that has no whole copy left. */
+#include "common/model/reason.h"
 #include "managerd/model/mirrors.h"
+#include "test/lib/status_text.h"
 #include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
 
 FIXTURE(setup, teardown);
@@ -53,6 +55,46 @@ TEST(the_second_node_is_named_after_the_first_was_removed)
     refused(fail_over(""), "run 'ctl node rm --force n1'");
     world_node_remove(w, "n1");
     ck_assert(mirrors_is_lost(w->store, mirror()));
+}
+
+TEST_LOOP(the_status_promises_no_writes_of_a_lost_copy, 0, 2)
+{
+    lose_both_copies();
+    power(0, false);
+    if (_i == 1)
+        world_node_remove(w, "n0");
+    run_ms(30000);
+    const char *status = status_text(&arena, w->store, w->wall_ns);
+
+    contains(status, _i == 0 ? "mount the disk on n0" : "mount the disk on n1");
+    ck_assert_ptr_null(strstr(status, "changing its host"));
+    ck_assert_ptr_null(strstr(status, "has all"));
+    refused(fail_over(""), "no host that is ready has a whole copy");
+}
+
+TEST(a_task_is_blocked_if_no_host_can_succeed_the_removed_one)
+{
+    size_t blocked = 0;
+
+    lose_both_copies();
+    power(0, false);
+    world_node_remove(w, "n0");
+    run_ms(30000);
+    EACH_OBJECT (Skep__Task, t, w->store, SKEP__KIND__KIND_TASK)
+        blocked += t->status->reason == REASON(VOLUME_UNAVAILABLE);
+    ck_assert_uint_eq(blocked, 1);
+}
+
+TEST(the_status_asks_for_the_absent_host_if_the_other_has_lost_its_copy)
+{
+    power(0, false);
+    power(1, false);
+    run_ms(5000);
+    drbd_lose_disks(d, 1);
+    power(1, true);
+    run_ms(30000);
+    contains(status_text(&arena, w->store, w->wall_ns), "Only n0 has all its writes");
+    refused(fail_over(""), "start node n0");
 }
 
 TEST(a_manager_is_to_become_a_worker_before_its_removal)

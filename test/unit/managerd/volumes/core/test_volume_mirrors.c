@@ -1,7 +1,7 @@
 /* Tests which volumes lie on which mirror. */
 #include "managerd/model/volume_moves.h"
 #include "managerd/requests/core/mirror_checks.h"
-#include "managerd/health/core/problems/problems.h"
+#include "test/lib/status_text.h"
 #include "test/unit/managerd/volumes/core/mirror_world.h"
 
 FIXTURE(setup, teardown);
@@ -244,21 +244,12 @@ TEST(a_task_names_the_volume_that_keeps_a_lost_mirror)
     ck_assert_str_ne(mirrors_named(w.store, "shop")->id, first);
 }
 
-static const char *status_text(void)
+static const char *status(void)
 {
-    const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
-    const struct problem_facts facts = { .store = w.store, .now_ns = w.wall_ns, .health = &health };
-    struct problems p = { 0 };
-    const char *text = "";
-
-    problems_check(&p, &facts);
-    for (size_t i = 0; i < p.list->n_open; i++)
-        text = arena_printf(&arena, "%s%s\n", text, p.list->open[i]->detail);
-    problems_deinit(&p);
-    return text;
+    return status_text(&arena, w.store, w.wall_ns);
 }
 
-/* The mirror's own name means nothing to a failover once its nodes have been removed. */
+/* Once the mirror's nodes have been removed, a failover needs a volume's name, and it acts. */
 TEST(the_status_of_a_lost_mirror_in_doubt_asks_for_a_volume)
 {
     deploy("db", MIRROR DATA);
@@ -269,11 +260,11 @@ TEST(the_status_of_a_lost_mirror_in_doubt_asks_for_a_volume)
     mirrors_set_label(&arena, m, MIRRORS_UNLISTED, true);
     store_tx_update(w.tx, &m->base, 0, 0);
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
-    contains(status_text(), "'ctl volume failover db'");
+    contains(status(), "'ctl volume failover db'");
     for (size_t i = 0; i < m->n_sides; i++)
         store_tx_remove(w.tx, SKEP__KIND__KIND_NODE, m->sides[i]->node_id, 0);
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
-    contains(status_text(), "'ctl volume failover VOLUME'");
+    contains(status(), "go on with an older copy by 'ctl volume failover VOLUME'");
 }
 
 static void join_again(const char *old, const char *id)
@@ -305,8 +296,8 @@ TEST(the_status_offers_a_copy_on_a_rejoined_host_of_a_lost_mirror)
     join_again(a, "a");
     join_again(b, "b");
     run_s(60);
-    contains(status_text(), "ctl backup import");
-    contains(status_text(), "ctl volume failover data@");
+    contains(status(), "ctl backup import");
+    contains(status(), "ctl volume failover data@");
     Skep__VolumeFailoverRequest failover = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
     uint64_t copied = find("a", "data", volume("data")->copies[0]->id)->writes;
 
