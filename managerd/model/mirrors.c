@@ -152,7 +152,7 @@ bool mirrors_is_stranded(const struct store *s, const Skep__Mirror *m)
     const struct data_facts d = mirrors_facts(s, m);
 
     return m->formatted && d.active == NULL &&
-           !mirror_side_can_serve(mirror_standby_side(m), d.second);
+           (m->in_doubt || !mirror_side_can_serve(mirror_standby_side(m), d.second));
 }
 
 bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v)

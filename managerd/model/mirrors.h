@@ -44,7 +44,7 @@ bool mirrors_prove(const struct store *s, const Skep__Mirror *m);
 struct data_facts mirrors_facts(const struct store *s, const Skep__Mirror *m);
 /* Tells whether all hosts that had the mirror's data have been removed from the cluster. */
 bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
-/* Tells whether the mirror's active node was removed, and no other can take over. */
+/* Tells whether the mirror's active node was removed, and no other can take over by itself. */
 bool mirrors_is_stranded(const struct store *s, const Skep__Mirror *m);
 /* Tells whether a mirror still has v's data, even if v's holder is lost. */
 bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v);

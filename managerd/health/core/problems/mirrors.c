@@ -55,11 +55,24 @@ static const char *advice_if_in_doubt(const struct scan *s, const Skep__Mirror *
                         otherwise);
 }
 
+/* `side` is on the node that is left, and has no copy or an older one. */
+static const char *advice_without_copy(const struct scan *s, const Skep__MirrorSide *side)
+{
+    if (side->whole)
+        return "No host with all its writes is left. 'ctl volume failover VOLUME' says what an "
+               "older copy lacks";
+    return arena_printf(s->arena,
+                        "Repair or mount the disk on %s. If its data is gone, 'ctl volume failover "
+                        "VOLUME' says what is left",
+                        side->hostname);
+}
+
 static const char *advice_if_unavailable(const struct scan *s, const struct data_facts *d)
 {
     const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
-    bool second_has_all = mirror_side_is_current(second) && second->whole && d->second != NULL;
+    bool second_has_all = mirror_side_is_current(second) && second->whole &&
+                          second->went_back == NULL && d->second != NULL;
 
     if (MIRROR_IS(m, IN_DOUBT))
         return advice_if_in_doubt(s, m);
@@ -68,14 +81,11 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
     if (mirrors_is_lost(s->store, m) && !node_is_ready(d->second))
         return "No host with all its writes is left. Start the host of the older copy, or use 'ctl "
                "backup restore'";
+    if (first != NULL && !first->whole && !second_has_all)
+        return advice_without_copy(s, d->active != NULL ? first : second);
     if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second))
         return advice_after_setback(s, second);
-    if (first != NULL && !first->whole && !second_has_all && !mirrors_is_lost(s->store, m))
-        return arena_printf(s->arena,
-                            "Repair or mount the disk on %s. If its data is gone, 'ctl volume "
-                            "failover VOLUME' says what is left",
-                            (d->active != NULL ? first : second)->hostname);
-    if (!second_has_all || second->went_back != NULL)
+    if (!second_has_all)
         return arena_printf(s->arena,
                             "Only %s has all its writes, so %s. If it is gone, "
                             "'ctl volume failover VOLUME' says what is left",
@@ -85,6 +95,11 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
     if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))
         return arena_printf(s->arena,
                             "The copy on %s has all flushed writes, and is about to take over",
+                            second->hostname);
+    if (d->active == NULL || (first != NULL && !first->whole))
+        return arena_printf(s->arena,
+                            "The copy on %s has all flushed writes, and the tasks go on when that "
+                            "host is up and can run them",
                             second->hostname);
     return arena_printf(
         s->arena,

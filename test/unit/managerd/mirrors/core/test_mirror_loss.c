@@ -97,6 +97,32 @@ TEST(the_status_asks_for_the_absent_host_if_the_other_has_lost_its_copy)
     refused(fail_over(""), "start node n0");
 }
 
+static const struct {
+    const char *mirror, *advice;
+    bool removed;
+} remains[] = {
+    { "sides[0].whole=false sides[1].went_back.count=1", "mount the disk on n0", false },
+    { "sides[0].whole=false sides[1].went_back.count=1", "what an older copy lacks", true },
+    { "sides[0].whole=false sides[1].state=STALE", "what an older copy lacks", true },
+    { "sides[0].whole=false sides[0].went_back.count=1 sides[1].whole=false", "disk on n1", true },
+    { "sides[1].hangs=true", "when that host is up", true },
+    { "in_doubt=true", "Start the hosts", true },
+};
+
+TEST_LOOP(the_advice_fits_what_remains, 0, (int)ARRAY_LEN(remains))
+{
+    if (remains[_i].removed) {
+        store_tx_remove(w->tx, SKEP__KIND__KIND_NODE, "n0", 0);
+        ck_assert_int_eq(world_apply(w, w->tx), 0);
+    }
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    spec_set_all(&m->base, &arena, remains[_i].mirror);
+    put(&m->base);
+    contains(status_text(&arena, w->store, w->wall_ns), remains[_i].advice);
+    ck_assert_int_eq(mirrors_is_stranded(w->store, mirror()), remains[_i].removed);
+}
+
 TEST(a_manager_is_to_become_a_worker_before_its_removal)
 {
     lose_both_copies();
