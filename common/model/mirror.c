@@ -171,8 +171,9 @@ const char *mirror_safety_cause(struct arena *a, const Skep__Mirror *m, const Sk
         const Skep__MirrorSide *side = m->sides[i];
 
         if (mirror_side_is_current(side) && !side->whole)
-            return arena_printf(a, "the managers were restored, and node %s has reported no copy",
-                                side->hostname);
+            return arena_printf(
+                a, "the managers were restored, and node %s has reported no whole copy",
+                side->hostname);
     }
     if (m->in_doubt)
         return "the managers were restored, and not all of its hosts have reported since";

@@ -118,6 +118,13 @@ static int64_t complete_until(const Skep__MirrorSide *side)
     return side->went_back != NULL ? side->went_back->written_at : side->since;
 }
 
+static const char *way_back(const struct store *s, const Skep__MirrorSide *side)
+{
+    const Skep__Node *node = node_of(s, side);
+
+    return node == NULL ? "rejoin host" : node_is_ready(node) ? "repair host" : "start node";
+}
+
 static int ask_for_consent(const struct store *s, const Skep__Volume *v,
                            const Skep__MirrorSide *chosen, const Skep__MirrorSide *other,
                            struct err *e)
@@ -132,8 +139,8 @@ static int ask_for_consent(const struct store *s, const Skep__Volume *v,
     CLEANUP_FREE char *text = xasprintf(
         "the copy on %s %s; %s %s, or switch it off and run 'ctl volume failover %s --from "
         "%s' to lose them for good, in all volumes of the mirror",
-        chosen->hostname, loss, node_of(s, other) != NULL ? "start node" : "rejoin host",
-        other->hostname, volume_name(v), chosen->hostname);
+        chosen->hostname, loss, way_back(s, other), other->hostname, volume_name(v),
+        chosen->hostname);
 
     if (strlen(text) < sizeof(e->message))
         return err_set(e, ERR_PRECONDITION, "%s", text);
@@ -273,11 +280,14 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                        doubt || !mirror_side_can_serve(standby, node_of(s, standby))
                            ? ""
                            : ", and --force does not wait for that node");
+    const Skep__MirrorSide *wanted =
+        has_no_copy(s, active) && !has_no_copy(s, standby) ? standby : active;
+
     if (!is_usable(s, chosen))
         return err_set(e, ERR_PRECONDITION,
-                       "no host that is ready has a whole copy of volume %s; start node %s, or "
-                       "restore a backup",
-                       volume_name(v), active->hostname);
+                       "no host that is ready has a whole copy of volume %s; %s %s, or restore a "
+                       "backup",
+                       volume_name(v), way_back(s, wanted), wanted->hostname);
     if ((doubt || lacks_writes(chosen)) && !is_named(chosen, req->from))
         return ask_for_consent(s, v, chosen, other, e);
     return go_on_with(env, m, chosen, tx);

@@ -58,6 +58,12 @@ static const char *advice_if_in_doubt(const struct scan *s, const Skep__Mirror *
 /* `side` is on the node that is left, and has no copy or an older one. */
 static const char *advice_without_copy(const struct scan *s, const Skep__MirrorSide *side)
 {
+    if (side->whole && mirror_side_is_current(side))
+        return arena_printf(s->arena,
+                            "The copy on %s may lack writes, so put that host's newer disk back, "
+                            "or upgrade its agent if it is out of date. Otherwise 'ctl volume "
+                            "failover VOLUME' says what is left",
+                            side->hostname);
     if (side->whole)
         return "No host with all its writes is left. 'ctl volume failover VOLUME' says what an "
                "older copy lacks";
@@ -67,12 +73,30 @@ static const char *advice_without_copy(const struct scan *s, const Skep__MirrorS
                         side->hostname);
 }
 
+static const char *advice_for_last_copy(const struct scan *s, const Skep__MirrorSide *side,
+                                        const Skep__Node *node)
+{
+    /* While that host is up, a failover refuses, or takes a missing volume's older copy. */
+    if (side != NULL && side->hangs && !node_is_down(node))
+        return arena_printf(s->arena,
+                            "Only %s has all its writes, so repair its disk. If that fails, switch "
+                            "the host off; once it is down, 'ctl volume failover VOLUME' says what "
+                            "is left",
+                            side->hostname);
+    return arena_printf(s->arena,
+                        "Only %s has all its writes, so %s. If it is gone, "
+                        "'ctl volume failover VOLUME' says what is left",
+                        side != NULL ? side->hostname : "its former host",
+                        node != NULL ? "bring that host back" : "let that host join again");
+}
+
 static const char *advice_if_unavailable(const struct scan *s, const struct data_facts *d)
 {
     const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
     bool second_has_all = mirror_side_is_current(second) && second->whole &&
                           second->went_back == NULL && d->second != NULL;
+    bool first_is_gone = d->active == NULL || (first != NULL && !first->whole);
 
     if (MIRROR_IS(m, IN_DOUBT))
         return advice_if_in_doubt(s, m);
@@ -83,20 +107,16 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
                "backup restore'";
     if (first != NULL && !first->whole && !second_has_all)
         return advice_without_copy(s, d->active != NULL ? first : second);
-    if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second))
+    if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second) &&
+        !(first_is_gone && second_has_all))
         return advice_after_setback(s, second);
     if (!second_has_all)
-        return arena_printf(s->arena,
-                            "Only %s has all its writes, so %s. If it is gone, "
-                            "'ctl volume failover VOLUME' says what is left",
-                            first != NULL ? first->hostname : "its former host",
-                            d->active != NULL ? "bring that host back"
-                                              : "let that host join again");
+        return advice_for_last_copy(s, first, d->active);
     if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))
         return arena_printf(s->arena,
                             "The copy on %s has all flushed writes, and is about to take over",
                             second->hostname);
-    if (d->active == NULL || (first != NULL && !first->whole))
+    if (first_is_gone)
         return arena_printf(s->arena,
                             "The copy on %s has all flushed writes, and the tasks go on when that "
                             "host is up and can run them",

@@ -1,5 +1,7 @@
 /* Follows the advice for a mirror that has no whole copy left. */
+#include "common/model/node.h"
 #include "common/model/reason.h"
+#include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
 #include "test/lib/status_text.h"
 #include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
@@ -102,7 +104,9 @@ static const struct {
     bool removed;
 } remains[] = {
     { "sides[0].whole=false sides[1].went_back.count=1", "mount the disk on n0", false },
-    { "sides[0].whole=false sides[1].went_back.count=1", "what an older copy lacks", true },
+    { "sides[0].whole=false sides[1].went_back.count=1", "newer disk back", true },
+    { "sides[0].whole=false sides[1].went_back.count=0", "upgrade its agent", true },
+    { "sides[0].went_back.count=1 sides[1].hangs=true", "when that host is up", true },
     { "sides[0].whole=false sides[1].state=STALE", "what an older copy lacks", true },
     { "sides[0].whole=false sides[0].went_back.count=1 sides[1].whole=false", "disk on n1", true },
     { "sides[1].hangs=true", "when that host is up", true },
@@ -121,6 +125,112 @@ TEST_LOOP(the_advice_fits_what_remains, 0, (int)ARRAY_LEN(remains))
     put(&m->base);
     contains(status_text(&arena, w->store, w->wall_ns), remains[_i].advice);
     ck_assert_int_eq(mirrors_is_stranded(w->store, mirror()), remains[_i].removed);
+}
+
+TEST_LOOP(a_failover_asks_for_the_host_that_has_a_copy, 0, 2)
+{
+    power(1, false);
+    run_ms(30000);
+    if (_i == 1) {
+        store_tx_remove(w->tx, SKEP__KIND__KIND_NODE, "n0", 0);
+        ck_assert_int_eq(world_apply(w, w->tx), 0);
+    }
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    spec_set_all(&m->base, &arena,
+                 "sides[0].whole=false sides[1].state=CURRENT sides[1].went_back.count=1");
+    put(&m->base);
+    refused(fail_over(""), "start node n1");
+}
+
+static void lose_volume(void)
+{
+    Skep__Volume *v = copy_of(&data()->base);
+
+    v->missing = true;
+    v->seen_on = v->holder->node_id;
+    put(&v->base);
+}
+
+/* While that host is up, a failover refuses, or takes a missing volume's older copy. */
+TEST_LOOP(the_host_of_the_last_copy_is_to_be_switched_off_if_it_hangs, 0, 2)
+{
+    world_node_availability(w, "n2", DRAIN);
+    power(1, false);
+    run_ms(30000);
+    drbd_set_pace(d, 0, DRBD_HANGS);
+    run_ms(30000);
+    power(1, true);
+    run_ms(30000);
+    if (_i == 1)
+        lose_volume();
+    contains(status_text(&arena, w->store, w->wall_ns), "switch the host off; once it is down");
+    power(0, false);
+    run_ms(30000);
+    refused(fail_over(""), "the copy on n1 lacks the writes since");
+}
+
+static bool names(const char *text, const char *before, const char *node, const char *after)
+{
+    return strstr(text, arena_printf(&arena, "%s%s%s", before, node, after)) != NULL;
+}
+
+static void check_advice(void)
+{
+    const char *status = status_text(&arena, w->store, w->wall_ns), *answer = "";
+
+    if (strstr(status, "says what") != NULL && strstr(status, "once it is down") == NULL) {
+        ck_assert_msg(mirror_is_meant(w->store, data(), "") && fail_over("") < 0, "%s", status);
+        answer = w->e.message;
+        ck_assert_msg(strstr(answer, "'ctl status' says why") == NULL, "%s: %s", status, answer);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        const Skep__MirrorSide *side = mirror_side_on(mirror(), nodes[i]);
+        const Skep__Node *node = store_node(w->store, nodes[i]);
+
+        if (names(status, "", nodes[i], " has all"))
+            ck_assert_msg(side->whole && side->went_back == NULL && mirror_side_is_current(side),
+                          "%s", status);
+        if (names(answer, "repair host ", nodes[i], ""))
+            ck_assert_msg(node_is_ready(node) && !side->whole, "%s: %s", status, answer);
+        if (names(answer, "start node ", nodes[i], ""))
+            ck_assert_msg(node != NULL && !node_is_ready(node), "%s: %s", status, answer);
+    }
+}
+
+/* Each host is ready, down or removed, and its copy has any set of faults. */
+TEST_LOOP(no_state_gets_advice_that_is_false_or_acts_unasked, 0, 18)
+{
+    static const char *const faults[] = {
+        "sides[0].whole=false", "sides[0].went_back.count=1", "sides[0].hangs=true",
+        "sides[1].whole=false", "sides[1].went_back.count=1", "sides[1].hangs=true",
+        "sides[1].state=STALE",
+    };
+    const Skep__Mirror *sound = copy_of(&mirror()->base);
+
+    for (int host = 0, fates = _i; host < 2; host++, fates /= 3) {
+        Skep__Node *node = copy_of(&store_node(w->store, nodes[host])->base);
+
+        node->status->state = SKEP__NODE_STATE__NODE_DOWN;
+        if (fates % 3 == 1)
+            put(&node->base);
+        if (fates % 3 == 2) {
+            store_tx_remove(w->tx, SKEP__KIND__KIND_NODE, nodes[host], 0);
+            ck_assert_int_eq(world_apply(w, w->tx), 0);
+        }
+    }
+    if (_i >= 9)
+        lose_volume();
+    for (size_t set = 0; set < (size_t)1 << ARRAY_LEN(faults); set++) {
+        Skep__Mirror *m = copy_of(&sound->base);
+
+        for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
+            if ((set >> i & 1) != 0)
+                spec_set_all(&m->base, &arena, faults[i]);
+        }
+        put(&m->base);
+        check_advice();
+    }
 }
 
 TEST(a_manager_is_to_become_a_worker_before_its_removal)
@@ -162,7 +272,8 @@ TEST_LOOP(restored_managers_ask_for_the_host_that_may_have_the_mirror, 0, 2)
     drbd_wipe(d, 1);
     restore(backup);
     run_ms(3000);
-    contains(mirror_safety_cause(&arena, mirror(), NULL, NULL), "node n0 has reported no copy");
+    contains(mirror_safety_cause(&arena, mirror(), NULL, NULL),
+             "node n0 has reported no whole copy");
     refused(fail_over(""), "start node n2, or remove it");
     if (_i == 0)
         power(2, true);
