@@ -118,17 +118,35 @@ static int64_t complete_until(const Skep__MirrorSide *side)
     return side->went_back != NULL ? side->went_back->written_at : side->since;
 }
 
-static const char *way_back(const struct store *s, const Skep__MirrorSide *side)
+/* A side keeps its former node while its host has joined again without the disk. */
+static const Skep__Node *present_node(const struct control_env *env, const Skep__MirrorSide *side)
 {
-    const Skep__Node *node = node_of(s, side);
+    const struct store *s = env->core->store;
+    const Skep__VolumeHost *host = host_of_side(env->arena, side);
 
-    return node == NULL ? "rejoin host" : node_is_ready(node) ? "repair host" : "start node";
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        if (node_is_ready(node) && volume_host_is_back(s, host, node, true))
+            return node;
+    }
+    return node_of(s, side);
 }
 
-static int ask_for_consent(const struct store *s, const Skep__Volume *v,
+static const char *way_back(const struct control_env *env, const Skep__MirrorSide *side, bool named)
+{
+    const Skep__Node *node = present_node(env, side);
+    const char *verb = node == NULL ? "rejoin" : node_is_ready(node) ? "repair" : "start";
+
+    if (!named)
+        return arena_printf(env->arena, "%s the other host", verb);
+    return arena_printf(env->arena, "%s %s %s", verb, same(verb, "start") ? "node" : "host",
+                        side->hostname);
+}
+
+static int ask_for_consent(const struct control_env *env, const Skep__Volume *v,
                            const Skep__MirrorSide *chosen, const Skep__MirrorSide *other,
                            struct err *e)
 {
+    enum { VOLUME_CHARS_MAX = 40 };
     char time[TEXT_TIME_MAX], loss[2 * TEXT_TIME_MAX] = "may lack writes since the backup";
 
     if (lacks_writes(chosen) && complete_until(chosen) == 0)
@@ -136,20 +154,21 @@ static int ask_for_consent(const struct store *s, const Skep__Volume *v,
     else if (lacks_writes(chosen))
         (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
                        text_format_time(time, complete_until(chosen)));
-    CLEANUP_FREE char *text = xasprintf(
-        "the copy on %s %s; %s %s, or switch it off and run 'ctl volume failover %s --from "
-        "%s' to lose them for good, in all volumes of the mirror",
-        chosen->hostname, loss, way_back(s, other), other->hostname, volume_name(v),
-        chosen->hostname);
+    const char *text = arena_printf(
+        env->arena,
+        "the copy on %s %s; %s, or switch it off and run 'ctl volume failover %s --from %s' to "
+        "lose them for good, in all volumes of the mirror",
+        chosen->hostname, loss, way_back(env, other, true), volume_name(v), chosen->hostname);
 
     if (strlen(text) < sizeof(e->message))
         return err_set(e, ERR_PRECONDITION, "%s", text);
-    /* Long names must cut neither the warning nor the command. */
-    return err_set(
-        e, ERR_PRECONDITION,
-        "the copy %s; to lose them in all its volumes, switch the other host off and run "
-        "'ctl volume failover %s --from %s'",
-        loss, volume_name(v), chosen->node_id);
+    /* Long names must not cut the way back, the command or the warning. */
+    return err_set(e, ERR_PRECONDITION,
+                   "the copy %s; %s, or switch it off and run 'ctl volume failover %s --from %s' "
+                   "to lose them for good, in all its volumes",
+                   loss, way_back(env, other, false),
+                   strlen(volume_name(v)) <= VOLUME_CHARS_MAX ? volume_name(v) : "VOLUME",
+                   chosen->node_id);
 }
 
 static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
@@ -251,6 +270,35 @@ static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, str
                    remedy, steps_before_removal(s, node), name);
 }
 
+/* The host that can have all writes is named first, because every other step loses some. */
+static int refuse_without_host(const struct control_env *env, const Skep__Volume *v,
+                               const Skep__Mirror *m, struct err *e)
+{
+    const struct store *s = env->core->store;
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    bool given_up = node_of(s, active) == NULL && !active->whole;
+    bool prefer_standby =
+        !has_no_copy(s, standby) &&
+        (given_up || (!lacks_writes(standby) && (has_no_copy(s, active) || lacks_writes(active))));
+    const Skep__MirrorSide *best = prefer_standby ? standby : active;
+    const Skep__MirrorSide *other = prefer_standby ? active : standby;
+    bool has_older = !has_no_copy(s, other) && lacks_writes(other);
+    const char *steps = way_back(env, best, true);
+
+    if (has_older)
+        steps = arena_printf(env->arena, "%s%s or %s", steps, lacks_writes(best) ? "" : ",",
+                             way_back(env, other, true));
+    steps = arena_printf(env->arena, "%s%s, or restore a backup", steps,
+                         has_older || lacks_writes(best) ? " for a copy that lacks writes" : "");
+    const char *text =
+        arena_printf(env->arena, "no host that is ready has a whole copy of volume %s; %s",
+                     volume_name(v), steps);
+
+    if (strlen(text) < sizeof(e->message))
+        return err_set(e, ERR_PRECONDITION, "%s", text);
+    return err_set(e, ERR_PRECONDITION, "no ready host has a whole copy; %s", steps);
+}
+
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,
                             const Skep__VolumeFailoverRequest *req, struct store_tx *tx,
                             struct err *e)
@@ -280,15 +328,9 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                        doubt || !mirror_side_can_serve(standby, node_of(s, standby))
                            ? ""
                            : ", and --force does not wait for that node");
-    const Skep__MirrorSide *wanted =
-        has_no_copy(s, active) && !has_no_copy(s, standby) ? standby : active;
-
     if (!is_usable(s, chosen))
-        return err_set(e, ERR_PRECONDITION,
-                       "no host that is ready has a whole copy of volume %s; %s %s, or restore a "
-                       "backup",
-                       volume_name(v), way_back(s, wanted), wanted->hostname);
+        return refuse_without_host(env, v, m, e);
     if ((doubt || lacks_writes(chosen)) && !is_named(chosen, req->from))
-        return ask_for_consent(s, v, chosen, other, e);
+        return ask_for_consent(env, v, chosen, other, e);
     return go_on_with(env, m, chosen, tx);
 }

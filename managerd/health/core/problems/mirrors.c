@@ -84,7 +84,7 @@ static const char *advice_for_last_copy(const struct scan *s, const Skep__Mirror
                             "is left",
                             side->hostname);
     return arena_printf(s->arena,
-                        "Only %s has all its writes, so %s. If it is gone, "
+                        "Only %s has all its writes, so %s with its disk. If it is gone, "
                         "'ctl volume failover VOLUME' says what is left",
                         side != NULL ? side->hostname : "its former host",
                         node != NULL ? "bring that host back" : "let that host join again");

@@ -388,7 +388,7 @@ TEST(long_hostnames_cut_neither_the_warning_nor_the_command)
     node->description->hostname = (char *)"ip-172-31-10-100.eu-central-1.compute.internal";
     put(&node->base);
     run_ms(3000);
-    refused(fail_over(""), "to lose them in all its volumes, switch the other host off");
+    refused(fail_over(""), "start the other host, or switch it off");
     contains(w->e.message, "'ctl volume failover data --from n1'");
     ck_assert_int_eq(fail_over("n1"), 0);
 }

@@ -140,7 +140,85 @@ TEST_LOOP(a_failover_asks_for_the_host_that_has_a_copy, 0, 2)
     spec_set_all(&m->base, &arena,
                  "sides[0].whole=false sides[1].state=CURRENT sides[1].went_back.count=1");
     put(&m->base);
-    refused(fail_over(""), "start node n1");
+    refused(fail_over(""), _i == 0 ? "; repair host n0, or start node n1 for a copy that lacks"
+                                   : "; start node n1 for a copy that lacks");
+}
+
+static const struct {
+    const char *mirror, *advice;
+    bool removed;
+} absent[] = {
+    { "sides[0].went_back.count=1", "; start node n1, or start node n0 for a copy that", false },
+    { "sides[1].state=STALE", "; start node n0, or start node n1 for a copy that", false },
+    { "sides[1].went_back.count=1", "; rejoin host n0, or start node n1 for a copy that", true },
+    { "sides[0].went_back.count=1 sides[1].state=STALE", "n0 or start node n1 for a copy", false },
+};
+
+TEST_LOOP(a_failover_asks_first_for_the_host_with_all_writes, 0, (int)ARRAY_LEN(absent))
+{
+    power(0, false);
+    power(1, false);
+    run_ms(30000);
+    if (absent[_i].removed) {
+        store_tx_remove(w->tx, SKEP__KIND__KIND_NODE, "n0", 0);
+        ck_assert_int_eq(world_apply(w, w->tx), 0);
+    }
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    spec_set_all(&m->base, &arena, absent[_i].mirror);
+    put(&m->base);
+    refused(fail_over(""), absent[_i].advice);
+}
+
+/* Leaves n0, which is down, with all writes, and n1 with a stale copy. */
+static void leave_stale_copy(void)
+{
+    world_node_availability(w, "n2", DRAIN);
+    power(1, false);
+    run_ms(2000);
+    power(0, false);
+    power(1, true);
+    run_ms(3000);
+}
+
+TEST(a_host_that_has_joined_again_is_asked_for_its_disk)
+{
+    leave_stale_copy();
+    world_node_remove(w, "n0");
+    drbd_lose_disks(d, 0);
+    join_again(0);
+    refused(fail_over(""), "; repair host n0, or switch it off");
+    contains(status_text(&arena, w->store, w->wall_ns), " with its disk. If it is gone");
+}
+
+TEST_LOOP(no_name_cuts_the_advice_of_a_failover, 0, 2)
+{
+    const char *id = "0123456789012345678901234";
+
+    leave_stale_copy();
+    world_node_add(w, id);
+    if (_i == 1)
+        power(1, false);
+    Skep__Mirror *m = copy_of(&mirror()->base);
+    Skep__Volume *v = copy_of(&data()->base);
+
+    if (_i == 0)
+        m->sides[1]->node_id = (char *)id;
+    for (int host = 1; host <= 64; host++) {
+        m->sides[0]->hostname = arena_printf(&arena, "%0*d", host, 0);
+        m->sides[1]->hostname = arena_printf(&arena, "%0*d", host, 1);
+        put(&m->base);
+        for (int name = 1; name <= 255; name += name < 80 ? 1 : 175) {
+            v->spec->annotations->name = arena_printf(&arena, "%0*d", name, 2);
+            put(&v->base);
+            refused(fail_over_as(v->id, ""), "; start ");
+            ck_assert_msg(strstr(w->e.message, "for good, in all its volumes") != NULL ||
+                              strstr(w->e.message, "for good, in all volumes of the mirror") !=
+                                  NULL ||
+                              strstr(w->e.message, "lacks writes, or restore a backup") != NULL,
+                          "%s", w->e.message);
+        }
+    }
 }
 
 static void lose_volume(void)
