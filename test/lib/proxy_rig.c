@@ -8,6 +8,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "agentd/https/core/config.h"
 #include "agentd/https/proxy/haproxy.h"
 #include "common/assert.h"
 #include "common/buf.h"
@@ -192,6 +193,22 @@ struct proxy_processes proxy_rig_processes(struct proxy_rig *r)
         &r->arena, haproxy_ask(&h, &r->arena, HAPROXY_MASTER_SOCKET, PROXY_MASTER_QUERY));
 }
 
+/* The master's list is not enough. It has a killed worker until the master has noticed, and from
+ * HAProxy 3.1 on, one that has yet to open its sockets. A worker answers only once it has them all.
+ */
+void proxy_rig_await_worker(struct proxy_rig *r, int former)
+{
+    struct haproxy h = { .folder = arena_printf(&r->arena, "%s/proxy", r->dir) };
+
+    for (;; proxy_rig_turn(r)) {
+        const char *answer = haproxy_ask(&h, &r->arena, PROXY_ADMIN_SOCKET, PROXY_WORKER_QUERY);
+        const int pid = proxy_read_worker(&r->arena, answer).pid;
+
+        if (pid != 0 && pid != former && pid == proxy_rig_processes(r).worker)
+            return;
+    }
+}
+
 /* ---- clients ---- */
 
 static size_t collect(const char *data, size_t size, size_t count, void *response)
@@ -204,7 +221,8 @@ static CURLcode perform(CURL *client, const char *url, bool ipv6)
     struct curl_slist *target = curl_slist_append(NULL, ipv6 ? "::[::1]:" : "::127.0.0.1:");
 
     curl_easy_setopt(client, CURLOPT_URL, url);
-    curl_easy_setopt(client, CURLOPT_PATH_AS_IS, 1L);
+    /* Newer versions of libcurl rewrite %2f as %2F, even with CURLOPT_PATH_AS_IS. */
+    curl_easy_setopt(client, CURLOPT_REQUEST_TARGET, strchr(strstr(url, "://") + 3, '/'));
     curl_easy_setopt(client, CURLOPT_PROXY, "");
     curl_easy_setopt(client, CURLOPT_CONNECT_TO, target);
     curl_easy_setopt(client, CURLOPT_SSL_VERIFYPEER, 0L);

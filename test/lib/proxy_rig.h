@@ -41,6 +41,8 @@ void proxy_rig_turn(struct proxy_rig *r);
 /* Sets the routes and backends, and returns the health once they are served or have failed. */
 const Skep__ProxyHealth *proxy_rig_apply(struct proxy_rig *r);
 struct proxy_processes proxy_rig_processes(struct proxy_rig *r);
+/* Turns until a worker serves whose pid is not `former`, which may be 0. */
+void proxy_rig_await_worker(struct proxy_rig *r, int former);
 
 struct proxy_request {
     const char *url, *user, *body;

@@ -529,8 +529,7 @@ TEST(either_program_restarts_without_the_other)
     rig.proxy = proxy_new(&rig.options, NULL);
     ck_assert_int_eq(kill(worker, SIGKILL), 0);
     (void)spawn_wait(&rig.haproxy);
-    while (proxy_rig_processes(&rig).worker == 0)
-        proxy_rig_turn(&rig);
+    proxy_rig_await_worker(&rig, worker);
     HAS(REQUEST("https://a.test"), "task=127.0.1.2");
 }
 

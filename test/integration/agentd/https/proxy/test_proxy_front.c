@@ -333,8 +333,7 @@ static void shorten_the_hour_of_silence(void)
     replace_all(config, "inspect-delay 59m", "inspect-delay 01s");
     ck_assert_int_eq(buf_replace_file(h.folder, "haproxy.cfg", config, NULL), 0);
     (void)haproxy_ask(&h, &rig.arena, HAPROXY_MASTER_SOCKET, "reload");
-    for (int now = 0; now == 0 || now == worker; now = proxy_rig_processes(&rig).worker)
-        proxy_rig_turn(&rig);
+    proxy_rig_await_worker(&rig, worker);
 }
 
 TEST(a_silent_task_is_not_taken_for_a_crashed_one)

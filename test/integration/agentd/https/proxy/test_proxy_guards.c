@@ -114,10 +114,7 @@ static void restart_haproxy(void)
     ck_assert_int_gt(worker, 0);
     ck_assert_int_eq(kill(worker, SIGKILL), 0);
     (void)spawn_wait(&rig.haproxy);
-    /* From HAProxy 3.1 on, a worker is listed before it listens. */
-    while (proxy_rig_processes(&rig).worker == 0 ||
-           strstr(get("http://a.test"), "failed: ") != NULL)
-        proxy_rig_turn(&rig);
+    proxy_rig_await_worker(&rig, worker);
 }
 
 enum change {

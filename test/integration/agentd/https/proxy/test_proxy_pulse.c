@@ -47,9 +47,7 @@ static void await_answer(int fd)
 /* Ticks until the test has passed with the present HAProxy. */
 static void await_pass(void)
 {
-    /* A killed worker is listed until its master has noticed. */
-    while (!haproxy_runs(&haproxy) || proxy_rig_processes(&rig).worker == 0)
-        proxy_rig_turn(&rig);
+    proxy_rig_await_worker(&rig, 0);
     pulse_tick(&pulse, &haproxy, false);
     await_answer(pulse.request_fd);
     pulse_tick(&pulse, &haproxy, false);
