@@ -12,6 +12,7 @@
 
 enum {
     BLOCK_BYTES = 512,
+    MODE_AT = 100,
     SIZE_AT = 124,
     SIZE_BYTES = 12,
     CHECKSUM_AT = 148,
@@ -67,6 +68,15 @@ char *pax_sparse_path(const struct buf *header)
     if (!find_record(header, SPARSE_NAME_KEY, &r) || !find_record(header, PATH_KEY, &r))
         return NULL;
     return xasprintf("%.*s", (int)(r.end - r.value - 1), buf_str(header) + r.value);
+}
+
+int pax_permissions(const struct buf *header)
+{
+    const size_t next = pax_padded(records_end(header));
+
+    if (next == 0 || header->size - next < BLOCK_BYTES)
+        return -1;
+    return (int)(strtoul(buf_str(header) + next + MODE_AT, NULL, 8) & 07777);
 }
 
 static bool append_record(struct buf *b, const char *key, const char *value)

@@ -156,9 +156,12 @@ static bool next_entry(struct unpacker *u, struct archive_entry **ret)
     if (status != ARCHIVE_OK && status != ARCHIVE_WARN)
         return false;
     CLEANUP_FREE char *path = pax_sparse_path(&u->header);
+    const int permissions = pax_permissions(&u->header);
 
     if (path != NULL)
         archive_entry_copy_pathname(*ret, path);
+    if (permissions >= 0)
+        archive_entry_set_perm(*ret, (mode_t)permissions);
     xattrs_drop_encoded(*ret);
     return true;
 }
@@ -176,7 +179,8 @@ static int read_description(struct unpacker *u, json_t **ret_labels, struct err 
         return foreign(u, e);
     la_ssize_t size = archive_read_data(u->in, text, TAR_DESCRIPTION_BYTES_MAX);
 
-    if (size < 0)
+    /* A description that fills the buffer is not yet consumed, and the next header follows it. */
+    if (size < 0 || archive_read_data_skip(u->in) != ARCHIVE_OK)
         return unreadable(u, e);
     json_t *o = json_loadb(text, (size_t)size, 0, NULL);
     json_int_t format = json_integer_value(json_object_get(o, "Format"));

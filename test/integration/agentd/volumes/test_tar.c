@@ -133,11 +133,43 @@ TEST(everything_about_a_file_survives)
     ck_assert_int_lt(pack(), 1 << 20);
     ck_assert_msg(unpack("to") == 0, "%s", e.message);
     sh("show() { cd $1; find . -print0 | sort -z >../names; "
-       "xargs -0 stat -c '%N %F %a %u:%g %h %y %t:%T' <../names; xargs -0 getfacl -Pn <../names; "
+       "xargs -0 stat -c '%N %F %a %u:%g %h %y %t:%T' <../names; "
+       "find . ! -type l -print0 | sort -z | xargs -0 getfacl -n; "
        "xargs -0 getfattr -hd -m - <../names; find . -type f -printf '%p %s\\n' | sort; "
        "find . -type f -size -2048k -print0 | sort -z | xargs -0 cksum; "
        "dd if=sparse bs=1M skip=500 count=1 status=none | cksum; }; "
        "(show from) >a; (show to) >b; diff -a a b >&2; [ $(du -sk to | cut -f1) -lt 2048 ]");
+}
+
+/* The headers of so many entries cross the borders between two reads. */
+TEST(an_entry_with_an_acl_keeps_its_mode)
+{
+    NEEDS("root setfacl");
+    sh("cd from; mkdir shared sticky default-{1..900}; echo >setuid; "
+       "truncate -s 1M sparse; echo end >>sparse; echo >linked; ln linked link; "
+       "chmod 2775 shared default-*; chmod 1777 sticky; chmod 6755 setuid sparse linked; "
+       "setfacl -m u:1234:rwx,g::r,m::rwx shared sticky setuid sparse linked; "
+       "setfacl -m d:u:1234:rx default-*");
+    (void)pack();
+    ck_assert_msg(unpack("to") == 0, "%s", e.message);
+    sh("show() { cd $1; stat -c '%n %a' *; getfacl -n *; }; "
+       "(show from) >a; (show to) >b; cmp a b || { diff a b | head >&2; false; }");
+}
+
+/* The letter x is also the type of an extended header. */
+TEST(the_longest_description_is_not_taken_for_a_header)
+{
+    const size_t frame = strlen("{'Format':1,'Labels':{'team':'shop','long':''}}");
+    static char text[TAR_DESCRIPTION_BYTES_MAX];
+
+    memset(text, 'x', sizeof(text) - frame);
+    json_t *labels = json_pack("{ss,ss}", "team", "shop", "long", text);
+
+    sh("chmod 751 from");
+    ck_assert_msg(tar_pack("from", labels, archive_fd, &e) == 0, "%s", e.message);
+    json_decref(labels);
+    ck_assert_msg(unpack("to") == 0, "%s", e.message);
+    sh("[ $(stat -c %a to) = 751 ]");
 }
 
 /* test/data/v3/odd-names.tar.gz is what skep-tar 0.3.0 made of these files. The headers of many
