@@ -18,7 +18,8 @@ mount -t tmpfs tmpfs /etc/ssl/certs
 cp api.pem /etc/ssl/certs/ca-certificates.crt
 cat >pebble.json <<JSON
 {"pebble": {"listenAddress": "127.0.0.1:14000", "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80,
-            "tlsPort": 443, "certificateValidityPeriod": 9000, "domainBlocklist": ["refused.test"]}}
+            "tlsPort": 443, "domainBlocklist": ["refused.test"],
+            "certificateValidityPeriod": 9000, "profiles": {"default": {"validityPeriod": 9000}}}}
 JSON
 cat >bound.json <<JSON
 {"pebble": {"listenAddress": "127.0.0.1:14002", "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80, "tlsPort": 443,
@@ -34,9 +35,12 @@ frontend challenges
     http-request return content-type text/plain string other if { dst 127.0.0.2 } || !{ hdr_sub(host) .test }
     http-request return content-type text/plain lf-string %[path,field(-1,/)].$2
 CONFIG
+# Newer versions have renamed the option, and need a certificate for DNS over HTTPS unless that is off.
+dns=(-dnsserver 127.0.0.1:53 -doh '')
+pebble-challtestsrv -h 2>&1 | grep -q -e -dnsserver || dns=(-dns01 127.0.0.1:53)
 {
     haproxy -db -f haproxy.cfg &
-    pebble-challtestsrv -dns01 127.0.0.1:53 -management 127.0.0.1:8055 -defaultIPv4 '' -defaultIPv6 '' \
+    pebble-challtestsrv "${dns[@]}" -management 127.0.0.1:8055 -defaultIPv4 '' -defaultIPv6 '' \
         -http01 '' -https01 '' -tlsalpn01 '' &
     for config in pebble.json bound.json; do
         PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 pebble -config $config -dnsserver 127.0.0.1:53 &
