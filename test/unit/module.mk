@@ -53,7 +53,7 @@ $(B)/unit/test_mirrored_volumes: SKEP_LDFLAGS += -Wl,--wrap=mirrors_new,--wrap=m
 # The test counts these calls.
 $(B)/unit/test_leader_work: SKEP_LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 
-.PHONY: unit unit-programs unit-plain unit-plain-programs unit-few unit-long
+.PHONY: unit unit-programs unit-plain unit-plain-programs unit-few unit-long unit-names
 ifeq ($(SAN),)
 unit unit-programs:
 	@$(MAKE) --no-print-directory SAN=address,undefined $@
@@ -71,3 +71,5 @@ unit-few: $(filter-out $(UNIT_LONG) %/test_repository,$(UNIT_PROGRAMS))
 	@UNIT_FEW=1 UNIT_TIMES=build/times/unit-few.tsv test/run_unit.sh $^
 unit-long: $(UNIT_LONG)
 	@UNIT_TIMES=build/times/unit-long.tsv test/run_unit.sh $^
+unit-names:
+	@echo $(notdir $(filter-out $(UNIT_LONG),$(UNIT_PROGRAMS)))
