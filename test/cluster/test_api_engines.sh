@@ -72,7 +72,7 @@ hosts_seen() { as_task "$1" /containers/json | jq -r '[.[].Labels["com.docker.sw
 same "the first sees its own host's containers" m1 "$(hosts_seen each)"
 same "the second sees all" "m1 w1" "$(hosts_seen whole)"
 says "the first finds no other host's container" "No such container" as_task each /containers/plain/json
-same "and gets no other host's events" m1 "$(as_task each "/events?since=1&until=$EPOCHSECONDS" |
+same "and gets no other host's events" m1 "$(as_task each "/events?since=1&until=$EPOCHREALTIME" |
     jq -rs '[.[] | select(.Type == "container").Actor.Attributes["com.docker.swarm.node.name"]] | unique | join(" ")')"
 says "but it sees the services" '"whole"' as_task each /services
 task=$(container w1 each)

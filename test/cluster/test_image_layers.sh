@@ -20,7 +20,7 @@ deploy() {
 tag() { image_of shop_web | sed 's/:latest@sha256//'; }
 told() { lab docker "$1" image inspect -f "$2" "$(tag)"; }
 has_same_id() { [ "$(told m1 '{{.Id}}')" = "$(told w1 '{{.Id}}')" ] || ! is_classic; }
-events() { lab docker "$1" events --since 10m --until 0s -f "event=$2" -f "image=$(told "$1" '{{.Id}}')" --format '{{.Action}} {{.Actor}}'; }
+events() { lab docker "$1" events --since 10m --until "$EPOCHREALTIME" -f "event=$2" -f "image=$(told "$1" '{{.Id}}')" --format '{{.Action}} {{.Actor}}'; }
 is_pushed() { ! is_classic || { no_output events m1 save && has_same_id; }; }
 is_prepared() { lab logs m1 agentd | grep -F "image.prepared image=$(image_of shop_web)" && lacks skep-export lab docker m1 images; }
 restart_agent() { lab stop "$1" agentd && env "${@:2}" lab start "$1" agentd && lab settle; }
@@ -67,7 +67,7 @@ if is_classic; then
     same "on the same copy" "$(told w1 '{{.Id}}')" "$(told m1 '{{.Id}}')"
     # An agent would take a second load for its host's owner's, and keep the image when the disk is full.
     same "which the other node has not loaded again" load \
-        "$(lab docker w1 events --since 10m --until 0s -f event=load -f "image=$(told w1 '{{.Id}}')" --format '{{.Action}}')"
+        "$(lab docker w1 events --since 10m --until "$EPOCHREALTIME" -f event=load -f "image=$(told w1 '{{.Id}}')" --format '{{.Action}}')"
 
     check "the engine cannot reach the agent" lab exec m1 nft 'add table inet cut; add chain inet cut out { type filter hook output priority 0; };
         add rule inet cut out ip daddr 127.0.0.1 tcp flags == syn reject with tcp reset'

@@ -28,7 +28,7 @@ gets first "json-file map[$bounded]" --mount "src=$volume,dst=/data" --mount dst
 check "which was made twice, and still has its data" lab docker m1 exec "$(id_of first)" ls /data/file
 same "and no spare volume" 2 "$(lab docker m1 volume ls -q | wc -l)"
 gets tagged "json-file map[$bounded tag:x]" --log-opt tag=x
-same "only the first is made twice" 3 "$(lab docker m1 events --since 1 --until 0s -f event=create -f label=io.skep.cluster -f type=container | wc -l)"
+same "only the first is made twice" 3 "$(lab docker m1 events --since 1 --until "$EPOCHREALTIME" -f event=create -f label=io.skep.cluster -f type=container | wc -l)"
 gets sized 'json-file map[max-size:1m]' --log-opt max-size=1m
 gets other 'local map[]' --log-driver local
 
