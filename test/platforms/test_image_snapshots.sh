@@ -45,7 +45,8 @@ copy_to_w1() { lab docker m1 save "$1" | lab docker w1 load; }
 # build NAME LINE...: builds on w1 with BuildKit. The file `version` contains "built". Engine 26 takes no uploaded context.
 build() {
     lab exec w1 sh -ec 'cd "$(mktemp -d -p /run)"; name=$1; shift; echo built >version; printf "%s\n" "$@" >Dockerfile; cp /bin/busybox .
-        tar -cf "$PWD.tar" Dockerfile version busybox # BuildKit confuses archives of the same name, size and second
+        tar -cf "$PWD.tar" Dockerfile version busybox
+        touch -d "@$(date +%N)" "$PWD.tar" # httpd makes the ETag of the size and the second, and BuildKit confuses equal ones
         pgrep -f "^busybox httpd" || busybox httpd -p 127.0.0.1:81 -h /run </dev/null >/dev/null 2>&1
         curl -sSf --unix-socket /run/docker.sock -X POST \
             "http://localhost/build?version=2&t=$name&remote=http://127.0.0.1:81/${PWD##*/}.tar" | tail -n 1
