@@ -6,7 +6,8 @@ RELEASE_0_2=a46f1a8
 RELEASE_0_3=e52eb085
 RELEASE_0_4=e53357ef
 RELEASE_0_5=67e7b18e
-LATEST_RELEASE=$RELEASE_0_5
+RELEASE_0_6=18c5dd6d
+LATEST_RELEASE=$RELEASE_0_6
 RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
 
 # build_latest_release: builds it if the history has it.
