@@ -20,7 +20,7 @@
 #include "managerd/volumes/core/mover.h"
 #include "test/lib/net_mirror.h"
 
-enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 9, WORLD_MIRRORED_MAX = 2 };
+enum { WORLD_TICK_MS = 100, WORLD_AGENTS_MAX = 64, WORLD_CORES = 10, WORLD_MIRRORED_MAX = 2 };
 
 /* A container as its agent knows it. */
 struct world_container {

@@ -75,6 +75,25 @@ static void drop_transactions(struct life *l)
     world_drop_flight(&l->world);
 }
 
+/* An order and a move of the floating address are too short to meet rare features by chance. */
+static void seize_moment(struct life *l)
+{
+    struct member *web = &l->members[WEB];
+
+    if (!mix_is_ordering(l, web) && l->world.now_ms >= web->until_ms[MIX_FLOATING])
+        return;
+    const unsigned what = life_roll(l, 4);
+
+    if (what == 0) {
+        mix_plan_only(l, web);
+    } else if (what == 1) {
+        fail_host(l);
+    } else if (l->backups.core != NULL && !l->has_accident) {
+        life_tell(l, "backup restore data");
+        (void)sim_backups_restore(&l->backups, "data"); /* any command may be refused */
+    }
+}
+
 void mix_disturb(struct life *l, unsigned steps)
 {
     static void (*const faults[])(struct life *) = {
@@ -86,6 +105,8 @@ void mix_disturb(struct life *l, unsigned steps)
     disks_set_steps(l->disks, step_ticks, life_roll(l, 100000));
     l->mirror.is_calm = false;
     for (; steps > 0 && !life_is_broken(l); steps--) {
+        if (l->is_joined)
+            seize_moment(l);
         if (l->mirror.drbd != NULL && life_one_in(l, 4))
             mix_mirror_disturb(l);
         else if (l->unfit.judge != NULL && life_one_in(l, 5))

@@ -95,6 +95,8 @@ void mix_floating_event(struct life *l, const struct store_event *ev)
     if (ev->kind != SKEP__KIND__KIND_CLUSTER || holder_in(ev->before)[0] == '\0' ||
         strcmp(holder_in(ev->before), holder_in(ev->after)) == 0)
         return;
+    for (struct member *m = l->members; m < l->members + ROLES; m++)
+        mix_note_moment(l, m, MIX_FLOATING);
     if (is_fit(store_node(s, holder_in(ev->before))) && !life_may_predate(l, l->floating.cause_ms))
         life_break(l, "E2: the floating address has left %s without a cause",
                    holder_in(ev->before));

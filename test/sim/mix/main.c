@@ -1,4 +1,5 @@
 /* mix [--months|--mirrors|--unfit|--releases] --seed S | --seeds A..B [-jN]
+ * mix --list FILE [-jN]: each line of the file is "[--MODE] SEED", and "#" begins a comment.
  * Exit status: 0 all passed, 1 a seed failed or two features never met, 2 usage. */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -18,7 +19,6 @@ enum {
     JOBS_MAX = 64,
     SEEDS_MAX = 1000000,
     PAIR_SEEDS = 2000, /* fewer seeds may miss a rare pair by chance */
-    SHOWN_MAX = 5,     /* failures of one rule */
 };
 
 static const struct kind {
@@ -32,11 +32,16 @@ static const struct kind {
     { NULL, mix_run },
 };
 
+struct run {
+    const struct kind *kind;
+    uint64_t seed;
+    struct mix_result result;
+};
+
 /* The jobs share this memory. */
 struct search {
-    struct mix_result (*run)(uint64_t seed, FILE *trace);
-    uint64_t first, count, taken;
-    struct mix_result results[];
+    uint64_t count, taken;
+    struct run runs[SEEDS_MAX];
 };
 
 static void start_job(struct search *s)
@@ -48,9 +53,9 @@ static void start_job(struct search *s)
         return;
     for (uint64_t i; (i = __atomic_fetch_add(&s->taken, 1, __ATOMIC_RELAXED)) < s->count;) {
         (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){ .it_value.tv_sec = SEED_CPU_S }, NULL);
-        const struct mix_result result = s->run(s->first + i, NULL);
+        const struct mix_result result = s->runs[i].kind->run(s->runs[i].seed, NULL);
 
-        s->results[i] = result;
+        s->runs[i].result = result;
     }
     _exit(0);
 }
@@ -58,7 +63,7 @@ static void start_job(struct search *s)
 static void run_jobs(struct search *s, uint64_t jobs)
 {
     for (uint64_t i = 0; i < s->count; i++)
-        s->results[i] = (struct mix_result){ .broken = "crash: the process has died or hangs" };
+        s->runs[i].result = (struct mix_result){ .broken = "crash: the process has died or hangs" };
     for (; jobs > 0; jobs--)
         start_job(s);
     for (int status; wait(&status) > 0;) {
@@ -72,13 +77,15 @@ static uint64_t count_meetings(const struct search *s, int a, int b)
     uint64_t count = 0;
 
     for (uint64_t i = 0; i < s->count; i++)
-        count += (s->results[i].met[a] >> b) & 1;
+        count += (s->runs[i].result.met[a] >> b) & 1;
     return count;
 }
 
-/* Returns the number of pairs that never met. */
+/* Returns the number of pairs that never met, although there were enough seeds for that. */
 static uint64_t report_pairs(const struct search *s)
 {
+    const bool joined = s->runs[s->count - 1].seed >= MIX_FIXED_SEEDS + PAIR_SEEDS;
+    const int features = joined ? MIX_FEATURES : MIX_UNFIT;
     uint64_t missing = 0;
 
     printf("Seeds in which two features met; a column belongs to the name above it:\n");
@@ -87,7 +94,7 @@ static uint64_t report_pairs(const struct search *s)
             printf("%-6" PRIu64 " ", count_meetings(s, a, b));
         printf("%s\n", mix_feature_names[a]);
     }
-    for (int a = 0; a < MIX_FEATURES; a++) {
+    for (int a = 0; a < features; a++) {
         for (int b = 0; b < a; b++) {
             if (count_meetings(s, a, b) > 0)
                 continue;
@@ -95,22 +102,25 @@ static uint64_t report_pairs(const struct search *s)
             missing++;
         }
     }
-    return missing;
+    return s->count >= PAIR_SEEDS ? missing : 0;
 }
 
 /* Prints and forgets the failures of the rule that this result names. Returns their number. */
-static uint64_t report_rule(struct search *s, uint64_t at)
+static uint64_t report_rule(struct search *s, uint64_t at, bool names_kind)
 {
-    const struct mix_result first = s->results[at];
+    const struct mix_result first = s->runs[at].result;
     size_t size = strcspn(first.broken, ":");
     uint64_t count = 0;
 
-    for (uint64_t i = at; i < s->count; i++) {
-        if (strncmp(s->results[i].broken, first.broken, size + 1) != 0)
+    for (struct run *r = s->runs + at; r < s->runs + s->count; r++) {
+        if (strncmp(r->result.broken, first.broken, size + 1) != 0)
             continue;
-        if (++count <= SHOWN_MAX)
-            printf("  seed %" PRIu64 ": %s\n", s->first + i, s->results[i].broken);
-        s->results[i].broken[0] = '\0';
+        count++;
+        printf("  seed %" PRIu64 ": %s", r->seed, r->result.broken);
+        if (names_kind && r->kind->option != NULL)
+            printf(" (%s)", r->kind->option);
+        printf("\n");
+        r->result.broken[0] = '\0';
     }
     printf("FAILED %.*s in %" PRIu64 " seeds\n", (int)size, first.broken, count);
     return count;
@@ -128,48 +138,98 @@ static const char *read_number(const char *text, const char *prefix, uint64_t *r
     return end;
 }
 
-int main(int argc, char **argv)
+static const struct kind *find_kind(const char *word)
 {
-    uint64_t first = 0, jobs = 1, failed = 0, missing = 0;
     const struct kind *kind = kinds;
 
-    while (kind->option != NULL && (argc < 2 || strcmp(argv[1], kind->option) != 0))
+    while (kind->option != NULL && (word == NULL || strcmp(word, kind->option) != 0))
         kind++;
-    argc -= kind->option != NULL;
-    argv += kind->option != NULL;
-    bool one = argc == 3 && strcmp(argv[1], "--seed") == 0;
-    bool many = (argc == 3 || argc == 4) && strcmp(argv[1], "--seeds") == 0;
-    const char *rest = one || many ? read_number(argv[2], "", &first) : NULL;
+    return kind;
+}
+
+static bool add_range(struct search *s, const struct kind *kind, const char *text, bool many)
+{
+    uint64_t first = 0;
+    const char *rest = read_number(text, "", &first);
     uint64_t last = first;
 
     if (many)
         rest = read_number(rest, "..", &last);
-    if (argc == 4 && rest != NULL && rest[0] == '\0')
-        rest = read_number(argv[3], "-j", &jobs);
-    if (rest == NULL || rest[0] != '\0' || last - first >= SEEDS_MAX || jobs - 1 >= JOBS_MAX) {
+    if (rest == NULL || rest[0] != '\0' || last - first >= SEEDS_MAX - s->count)
+        return false;
+    for (uint64_t i = 0; i <= last - first; i++)
+        s->runs[s->count++] = (struct run){ .kind = kind, .seed = first + i };
+    return true;
+}
+
+static bool add_line(struct search *s, char *line)
+{
+    static const char blanks[] = " \t\r\n";
+    char *rest;
+
+    line[strcspn(line, "#")] = '\0';
+    const char *word = strtok_r(line, blanks, &rest);
+    const struct kind *kind = find_kind(word);
+
+    if (word == NULL)
+        return true;
+    if (kind->option != NULL)
+        word = strtok_r(NULL, blanks, &rest);
+    return add_range(s, kind, word, false) && strtok_r(NULL, blanks, &rest) == NULL;
+}
+
+static bool add_list(struct search *s, const char *path)
+{
+    FILE *file = fopen(path, "re");
+    CLEANUP_FREE char *line = NULL;
+    size_t size = 0, number = 0;
+    bool valid = true;
+
+    if (file == NULL) {
+        perror(path);
+        return false;
+    }
+    for (; valid && getline(&line, &size, file) >= 0; number++)
+        valid = add_line(s, line);
+    if (!valid)
+        fprintf(stderr, "%s:%zu: expected \"[--MODE] SEED\"\n", path, number);
+    valid &= ferror(file) == 0;
+    (void)fclose(file); /* it was only read */
+    return valid;
+}
+
+int main(int argc, char **argv)
+{
+    uint64_t jobs = 1, failed = 0, missing = 0;
+    const struct kind *kind = find_kind(argv[1]);
+    struct search *s = mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE,
+                            MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+    ASSERT(s != MAP_FAILED);
+    argc -= kind->option != NULL;
+    argv += kind->option != NULL;
+    const char *verb = argc == 3 || argc == 4 ? argv[1] : "";
+    const char *rest = argc == 4 ? read_number(argv[3], "-j", &jobs) : "";
+    const bool one = argc == 3 && strcmp(verb, "--seed") == 0, many = strcmp(verb, "--seeds") == 0;
+    const bool list = kind->option == NULL && strcmp(verb, "--list") == 0;
+
+    if (rest == NULL || rest[0] != '\0' || jobs - 1 >= JOBS_MAX ||
+        !(list ? add_list(s, argv[2]) : (one || many) && add_range(s, kind, argv[2], many))) {
         fprintf(stderr,
                 "usage: mix [--months|--mirrors|--unfit|--releases] --seed S | --seeds A..B [-jN], "
-                "with up to %d seeds\n",
+                "or mix --list FILE [-jN], with up to %d seeds\n",
                 SEEDS_MAX);
         return 2;
     }
-    struct search *s = mmap(NULL, sizeof(*s) + (last - first + 1) * sizeof(s->results[0]),
-                            PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-
-    ASSERT(s != MAP_FAILED);
-    s->run = kind->run;
-    s->first = first;
-    s->count = last - first + 1;
     setlinebuf(stdout);
-    if (one) {
-        s->results[0] = s->run(first, stdout);
-    } else {
+    if (one)
+        s->runs[0].result = kind->run(s->runs[0].seed, stdout);
+    else
         run_jobs(s, jobs);
-        missing = s->run == mix_run_months ? 0 : report_pairs(s);
-    }
+    if (many && kind->run != mix_run_months)
+        missing = report_pairs(s);
     for (uint64_t i = 0; i < s->count; i++)
-        failed += s->results[i].broken[0] != '\0' ? report_rule(s, i) : 0;
-    missing = s->count >= PAIR_SEEDS ? missing : 0;
+        failed += s->runs[i].result.broken[0] != '\0' ? report_rule(s, i, list) : 0;
     printf("%" PRIu64 " passed, %" PRIu64 " failed\n", s->count - failed, failed + missing);
     return failed + missing == 0 ? 0 : 1;
 }

@@ -4,7 +4,11 @@
 #include "test/sim/cluster_trace.h"
 #include "test/sim/mix/life.h"
 
-enum focus { ON_ALL, ON_UNFIT, ON_RELEASES };
+enum focus { ON_ALL, ON_MIRRORS, ON_UNFIT, ON_RELEASES };
+
+struct features {
+    bool mirrors, unfit, releases, floating, routes, backups, accident;
+};
 
 static void on_task(struct life *l, const Skep__Task *from, const Skep__Task *to)
 {
@@ -120,7 +124,33 @@ static uint64_t after_tick(void *ctx)
     return MIN(due_ms, disks_due_ms(l->disks));
 }
 
-static void begin(struct life *l, uint64_t seed, bool has_mirrors, enum focus focus)
+static struct features fixed_features(struct life *l, uint64_t seed, enum focus focus)
+{
+    struct features f = { .routes = seed % 3 == 1, .backups = seed % 4 == 2 };
+
+    f.mirrors = focus == ON_MIRRORS || (focus == ON_UNFIT ? seed % 7 < 3 : seed % 7 == 5);
+    f.accident = life_one_in(l, f.mirrors ? 3 : 12) && focus != ON_UNFIT;
+    f.unfit = focus == ON_UNFIT || (seed % 11 == 4 && !f.accident);
+    f.releases = focus == ON_RELEASES;
+    f.floating = !f.releases && seed % 5 == 3;
+    return f;
+}
+
+static struct features joined_features(struct life *l, enum focus focus)
+{
+    struct features f;
+
+    f.mirrors = life_one_in(l, 4) || focus == ON_MIRRORS;
+    f.unfit = life_one_in(l, 3) || focus == ON_UNFIT;
+    f.releases = life_one_in(l, 3) || focus == ON_RELEASES;
+    f.floating = life_one_in(l, 2);
+    f.routes = life_one_in(l, 2);
+    f.backups = life_one_in(l, 3);
+    f.accident = life_one_in(l, 6);
+    return f;
+}
+
+static void begin(struct life *l, uint64_t seed, enum focus focus)
 {
     struct world *w = &l->world;
 
@@ -144,24 +174,28 @@ static void begin(struct life *l, uint64_t seed, bool has_mirrors, enum focus fo
     w->watch_ctx = l;
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
-    l->has_accident = life_one_in(l, has_mirrors ? 3 : 12) && focus != ON_UNFIT;
+    l->is_joined = seed > MIX_FIXED_SEEDS;
+    const struct features f =
+        l->is_joined ? joined_features(l, focus) : fixed_features(l, seed, focus);
+
+    l->has_accident = f.accident;
     l->is_gentle = life_one_in(l, l->has_accident ? 2 : 6);
     l->has_ring = life_one_in(l, 16);
     l->checks_history = seed % 20 == 0; /* it packs every revision again and again */
     l->has_skew = life_one_in(l, 4);
     l->omitted = (uint32_t)prng_next(&l->dice);
     l->omitted &= (uint32_t)prng_next(&l->dice);
-    if (seed % 3 == 1)
+    if (f.routes)
         mix_routes_begin(l);
-    if (seed % 4 == 2)
+    if (f.backups)
         mix_backups_begin(l);
-    if (focus == ON_RELEASES)
+    if (f.releases)
         mix_releases_begin(l);
-    else if (seed % 5 == 3)
+    if (f.floating)
         mix_floating_begin(l);
-    if (has_mirrors)
+    if (f.mirrors)
         mix_mirror_begin(l, seed);
-    if (focus == ON_UNFIT || (seed % 11 == 4 && !l->has_accident))
+    if (f.unfit)
         mix_unfit_begin(l);
     life_tell(l, "a transaction takes up to %u ticks", w->flight_ticks_max);
 }
@@ -183,14 +217,25 @@ static void experiment(struct life *l)
         mix_try_strategies(l);
 }
 
-static struct mix_result run(uint64_t seed, bool has_mirrors, enum focus focus, FILE *trace)
+/* Each ending needs a converged stack, and may leave another, so a seed has only one. */
+static void finish(struct life *l)
+{
+    if (l->releases.judge != NULL && (!l->is_joined || !life_one_in(l, 3)))
+        mix_releases_try(l);
+    else if (l->unfit.judge != NULL && !l->has_accident && (!l->is_joined || !life_one_in(l, 3)))
+        mix_unfit_last(l);
+    else
+        experiment(l);
+}
+
+static struct mix_result run(uint64_t seed, enum focus focus, FILE *trace)
 {
     CLEANUP_FREE struct life *l = xcalloc(1, sizeof(*l));
 
     l->trace = trace;
-    begin(l, seed, has_mirrors, focus);
+    begin(l, seed, focus);
     mix_create_stack(l);
-    if (focus == ON_RELEASES)
+    if (l->releases.judge != NULL)
         mix_releases_protect(l);
     if (l->has_accident)
         mix_have_accidents(l);
@@ -203,12 +248,7 @@ static struct mix_result run(uint64_t seed, bool has_mirrors, enum focus focus, 
         mix_converge(l);
     mix_backups_end(l);
     mix_floating_check(l, true);
-    if (focus == ON_RELEASES)
-        mix_releases_try(l);
-    else if (l->unfit.judge != NULL)
-        mix_unfit_last(l);
-    else
-        experiment(l);
+    finish(l);
     mix_pass_weeks(l);
     l->result.store_hash = store_hash(l->world.store);
     disks_detach(l->disks);
@@ -230,20 +270,20 @@ struct mix_result mix_run(uint64_t seed, FILE *trace)
         return mix_run_writers(seed, trace);
     if (seed % 25 == 13)
         return mix_run_dependents(seed, trace);
-    return seed % 25 == 7 ? mix_run_months(seed, trace) : run(seed, seed % 7 == 5, ON_ALL, trace);
+    return seed % 25 == 7 ? mix_run_months(seed, trace) : run(seed, ON_ALL, trace);
 }
 
 struct mix_result mix_run_mirrors(uint64_t seed, FILE *trace)
 {
-    return run(seed, true, ON_ALL, trace);
+    return run(seed, ON_MIRRORS, trace);
 }
 
 struct mix_result mix_run_unfit(uint64_t seed, FILE *trace)
 {
-    return run(seed, seed % 7 < 3, ON_UNFIT, trace);
+    return run(seed, ON_UNFIT, trace);
 }
 
 struct mix_result mix_run_releases(uint64_t seed, FILE *trace)
 {
-    return run(seed, seed % 7 == 5, ON_RELEASES, trace);
+    return run(seed, ON_RELEASES, trace);
 }

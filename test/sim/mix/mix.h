@@ -6,6 +6,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
+/* Seeds above this one are joined: they draw each feature independently. The others keep their
+ * draws, so that those which once failed remain tests. */
+enum { MIX_FIXED_SEEDS = 100000 };
+
 /* A feature counts while it acts on a service, not because a spec mentions it. */
 enum mix_feature {
     MIX_UPDATE,
@@ -30,6 +34,10 @@ enum mix_feature {
     MIX_BACKUP,
     MIX_RESTORE,
     MIX_MIRROR,
+    MIX_UNFIT, /* from here on, only joined seeds bring each together with all others */
+    MIX_RELEASE,
+    MIX_PROTECTION,
+    MIX_FLOATING,
     MIX_FEATURES
 };
 extern const char *const mix_feature_names[MIX_FEATURES];
@@ -48,7 +56,7 @@ struct mix_result mix_run_dependents(uint64_t seed, FILE *trace);
 struct mix_result mix_run_mirrors(uint64_t seed, FILE *trace);
 /* Runs a seed with half-broken hosts, as mix_run() does with some. */
 struct mix_result mix_run_unfit(uint64_t seed, FILE *trace);
-/* Runs a seed with a protected stack, which mix_run() never does. */
+/* Runs a seed with a protected stack, as mix_run() does with some joined ones. */
 struct mix_result mix_run_releases(uint64_t seed, FILE *trace);
 /* Runs a seed as months of backups, as mix_run() does with some. */
 struct mix_result mix_run_months(uint64_t seed, FILE *trace);

@@ -1,6 +1,8 @@
 /* Notes which features act at the same moment on one service, or on two that a dependency, a hard
  * affinity or a volume connects. */
+#include "common/model/node.h"
 #include "common/model/reason.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/rebalance.h"
 #include "managerd/store/secret_versions.h"
 #include "managerd/volumes/core/plan.h"
@@ -29,6 +31,10 @@ const char *const mix_feature_names[MIX_FEATURES] = {
     [MIX_BACKUP] = "backup",
     [MIX_RESTORE] = "restore",
     [MIX_MIRROR] = "mirror",
+    [MIX_UNFIT] = "unfit host",
+    [MIX_RELEASE] = "judged release",
+    [MIX_PROTECTION] = "protection",
+    [MIX_FLOATING] = "floating address",
 };
 
 static uint32_t when(bool acts, enum mix_feature feature)
@@ -48,7 +54,10 @@ static uint32_t features_of_task(const struct life *l, const struct member *m, c
            when(starts && t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED, MIX_RESTART) |
            when(starts && (m->follows != NULL || m->avoids != NULL), MIX_AFFINITY) |
            when(node != NULL && node->spec->availability == AVAILABILITY(DRAIN), MIX_DRAIN) |
-           when(node != NULL && !is_ready(node), MIX_LOST_HOST);
+           when(node != NULL && !is_ready(node), MIX_LOST_HOST) |
+           when(node_unfit_for_visitors(node), MIX_UNFIT) |
+           when(starts && protected_service(l->world.store, life_service(l, m)->spec) != NULL,
+                MIX_PROTECTION);
 }
 
 static uint32_t features_of(const struct life *l, const struct member *m, const Skep__Service *s)
@@ -63,8 +72,14 @@ static uint32_t features_of(const struct life *l, const struct member *m, const 
                         when(v != NULL && !is_ready(store_node(l->world.store, v->holder->node_id)),
                              MIX_LOST_HOST) |
                         when(secret != NULL && file_version(secret)->rollout != NULL, MIX_ROTATION);
+    const Skep__Project *project = protected_service(l->world.store, s->spec);
     struct store_iter it;
 
+    if (project != NULL && project->release != NULL)
+        features |= when(project->release->state == SKEP__RELEASE__STATE__WATCHED, MIX_RELEASE);
+    if (v != NULL)
+        features |= when(node_unfit_for_visitors(store_node(l->world.store, v->holder->node_id)),
+                         MIX_UNFIT);
     if (u != NULL)
         features |= when(u->state == UPDATE(UPDATING), MIX_UPDATE) |
                     when(u->state == UPDATE(PAUSED) && !u->awaits_promotion, MIX_FAILED_UPDATE) |

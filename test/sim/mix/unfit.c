@@ -26,7 +26,7 @@ static bool stops_tasks(Skep__HostCheck__Kind kind)
 
 static struct world_agent *agent_of(struct life *l, unsigned host)
 {
-    return world_agent(&l->world, life_host(host));
+    return world_agent(&l->world, disks_node(l->disks, life_host(host)));
 }
 
 /* ---- the agents ---- */
@@ -58,7 +58,7 @@ static void beat(struct life *l, unsigned host)
             Skep__HostCheck *c = MESSAGE_NEW(&h->arena, host_check);
 
             c->kind = kind;
-            c->node_id = (char *)(of_peer ? life_host(to) : "");
+            c->node_id = (char *)(of_peer ? agent_of(l, to)->node_id : "");
             c->result = fails(l, kind, host, to) ? CHECK_RESULT(FAILS) : CHECK_RESULT(PASSES);
             LIST_ADD(&h->arena, h->health->n_checks, h->health->checks, c);
         }
@@ -95,6 +95,8 @@ uint64_t mix_unfit_tick(struct life *l)
     if (l->world.now_ms < l->unfit.beat_ms)
         return l->unfit.beat_ms;
     for (unsigned i = 0; i < DISKS_HOSTS; i++) {
+        /* A host that has joined again has a new agent, and its old fault. */
+        agent_of(l, i)->engine_hangs = l->unfit.hosts[i].fault == HOST_CHECK(ENGINE);
         if (agent_of(l, i)->connected)
             beat(l, i);
     }

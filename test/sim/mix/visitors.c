@@ -43,7 +43,7 @@ static void report(struct life *l, unsigned host)
     request.id = l->world.now_ms;
     request.n_routes = 1;
     request.routes = &counts;
-    (void)traffic_take(&l->visitors.traffic, l->world.store, life_host(host), &request,
+    (void)traffic_take(&l->visitors.traffic, l->world.store, life_node(l, host)->id, &request,
                        l->world.now_ms); /* so few hosts always get the shortest pause */
 }
 
