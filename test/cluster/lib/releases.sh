@@ -8,7 +8,7 @@ RELEASE_0_4=e53357ef
 RELEASE_0_5=67e7b18e
 RELEASE_0_6=18c5dd6d
 LATEST_RELEASE=$RELEASE_0_6
-RELEASE_CFLAGS='-std=gnu11 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
+RELEASE_CFLAGS='-std=gnu11 -O0 -w -fPIE $(PKG_CFLAGS)' # Without optimization a release builds in a third of the time.
 
 # build_latest_release: builds it if the history has it.
 build_latest_release() {
