@@ -1,8 +1,8 @@
 /* managerd/store/levels.c: what has been released stays as it is, what is new has a rule, and a
  * message is made fit for a level as its rules say.
  *
- * test/data/v<N>/fields lists every field and enum value of a release. To make the next release's:
- * LEVELS_WRITE=test/data/v6/fields build/asan/unit/test_levels */
+ * test/data/v<N>/fields lists the fields and enum values that a release added. To make the next:
+ * LEVELS_WRITE=test/data/v7/fields build/asan/unit/test_levels */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -142,18 +142,24 @@ static bool has(const struct entries *in, const char *text)
     return false;
 }
 
-static struct entries *released(const char *path)
+enum { FORMAT_RELEASED = 6, LEVEL_RELEASED = LEVEL_7 }; /* of the latest release */
+
+static struct entries *released(int last_format)
 {
     struct entries *r = xcalloc(1, sizeof(*r));
-    FILE *f = fopen(path, "r");
     char line[ENTRY_CHARS + 2];
 
-    ck_assert_msg(f != NULL, "%s is missing", path);
-    while (fgets(line, sizeof(line), f) != NULL) {
-        line[strcspn(line, "\n")] = '\0';
-        add(r, NULL, NULL, line);
+    for (int format = 1; format <= last_format; format++) {
+        CLEANUP_FREE char *path = xasprintf("test/data/v%d/fields", format);
+        FILE *f = fopen(path, "r");
+
+        ASSERT(f != NULL);
+        while (fgets(line, sizeof(line), f) != NULL) {
+            line[strcspn(line, "\n")] = '\0';
+            add(r, NULL, NULL, line);
+        }
+        fclose(f);
     }
-    fclose(f);
     return r;
 }
 
@@ -170,17 +176,12 @@ static const struct level_rule *rule_of(const void *type, const char *name)
     return NULL;
 }
 
-static const char *const releases[] = { "test/data/v1/fields", "test/data/v2/fields",
-                                        "test/data/v3/fields", "test/data/v4/fields",
-                                        "test/data/v5/fields" };
-enum { LEVEL_RELEASED = LEVEL_6 }; /* of the last of them */
-
-TEST_LOOP(what_was_released_is_still_there, 0, ARRAY_LEN(releases))
+TEST(what_was_released_is_still_there)
 {
     struct entries *now = list(stored, ARRAY_LEN(stored)), *calls = list(said, ARRAY_LEN(said));
-    struct entries *then = released(releases[_i]);
+    struct entries *then = released(FORMAT_RELEASED);
 
-    ck_assert_uint_gt(then->count, 500);
+    ck_assert_uint_gt(then->count, 2000);
     for (size_t i = 0; i < then->count; i++)
         ck_assert_msg(has(now, then->text[i]) || has(calls, then->text[i]),
                       "%s has been released: it stays, with its name, number and type",
@@ -193,8 +194,8 @@ TEST_LOOP(what_was_released_is_still_there, 0, ARRAY_LEN(releases))
 TEST(what_is_new_in_the_store_has_a_rule)
 {
     struct entries *now = list(stored, ARRAY_LEN(stored));
-    struct entries *first = released(releases[0]);
-    struct entries *latest = released(releases[ARRAY_LEN(releases) - 1]);
+    struct entries *first = released(1);
+    struct entries *latest = released(FORMAT_RELEASED);
 
     for (size_t i = 0; i < now->count; i++) {
         const struct level_rule *r = rule_of(now->type[i], now->name[i]);
@@ -461,16 +462,20 @@ TEST(a_snapshot_begins_with_its_level)
 static int write_fields(const char *path)
 {
     struct entries *all = list(stored, ARRAY_LEN(stored)), *calls = list(said, ARRAY_LEN(said));
+    struct entries *old = released(FORMAT_RELEASED);
     FILE *f = fopen(path, "w");
 
-    for (size_t i = 0; f != NULL && i < all->count; i++)
-        fprintf(f, "%s\n", all->text[i]);
+    for (size_t i = 0; f != NULL && i < all->count; i++) {
+        if (!has(old, all->text[i]))
+            fprintf(f, "%s\n", all->text[i]);
+    }
     for (size_t i = 0; f != NULL && i < calls->count; i++) {
-        if (!has(all, calls->text[i]))
+        if (!has(all, calls->text[i]) && !has(old, calls->text[i]))
             fprintf(f, "%s\n", calls->text[i]);
     }
     free(all);
     free(calls);
+    free(old);
     return f != NULL && fclose(f) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
