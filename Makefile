@@ -8,7 +8,7 @@
 #   V=1                              shows the commands
 # Adding a file or a folder needs no edit here: every folder, at any depth, is one static library of its *.c files.
 
-VERSION := 0.6.0
+VERSION := 0.7.0
 PREFIX ?= /usr/local
 DESTDIR ?=
 ifeq ($(origin CC),default)
