@@ -97,7 +97,7 @@ step_domain() {
     eventually 10 "pebble runs" on_workstation "curl -fsS --cacert ~/api.pem -o ~/root.pem https://$ACME_ADDRESS:15000/roots/0"
     printf '%s\n' "cacert $MACHINES/root.pem" "resolve $1:443:$NET.3" >"$MACHINES/.curlrc"
     for host in m1 m2 m3; do
-        on "$host" "[ -d /etc/netplan ] || { rm -f /etc/resolv.conf && echo nameserver $ACME_ADDRESS >/etc/resolv.conf; } &&
+        on "$host" "rm -f /etc/resolv.conf && echo nameserver $ACME_ADDRESS >/etc/resolv.conf &&
             cat >>/etc/ssl/certs/ca-certificates.crt && sync /etc/resolv.conf /etc/ssl/certs/*.crt" <"$MACHINES/api.pem" || return
     done
     on m1 ctl swarm update --acme-directory "$ACME_DIRECTORY" >/dev/null

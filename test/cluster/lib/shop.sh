@@ -50,10 +50,10 @@ shop_avoids() {
 # Answers are filed under a period, which names what is being done to the cluster. Each request has a connection of its
 # own and is never repeated.
 
-# customer HOST: orders through this host, up to ten times a second, or at SHOP_VM_RATE in virtual machines.
+# customer HOST: orders through this host, up to ten times a second, or once a second in virtual machines.
 customer() {
     local period rate=10/s
-    [ -z "${LAB_VM:-}" ] || rate=${SHOP_VM_RATE:-1/s}
+    [ -z "${LAB_VM:-}" ] || rate=1/s
     while read -r period <"$orders/period"; do
         lab exec client curl --silent --max-time 30 --rate $rate --header 'Connection: close' --data '{"item": "honey"}' \
             --write-out "status %{http_code} through $1 after %{time_total} s %{errormsg}\n" \

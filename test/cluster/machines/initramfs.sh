@@ -14,12 +14,10 @@ if [ ! -e /new/etc/seeded ]; then
     touch /new/etc/seeded
     sync
 fi
-if [ ! -d /new/etc/netplan ]; then
-    ip link set lo up
-    ip address add "${address:?}/24" dev eth0
-    ip link set eth0 up
-    ip route add default via "${gateway:?}"
-fi
+ip link set lo up
+ip address add "${address:?}/24" dev eth0
+ip link set eth0 up
+ip route add default via "${gateway:?}"
 # An emulated processor gets little done in the usual time slice.
 mount -t debugfs debugfs /debug
 [ ! -e /debug/sched/base_slice_ns ] || echo 20000000 >/debug/sched/base_slice_ns

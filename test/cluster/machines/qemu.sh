@@ -1,7 +1,6 @@
 # Machines in qemu, under software emulation and with Debian's kernel. Each has a disk of its own, whose only link to the
 # outside is a port of the switch. Sourced by lib/machines.sh. In a machine's folder, `up` holds the files that it gets at its
 # first boot, `console` what its kernel prints, and `log` its journal, with a file for each daemon.
-# With MACHINE_PRIVATE_MTU, each has a second interface, on the bridge br1.
 # shellcheck disable=SC2034 # lib/machines.sh uses them
 MACHINE_BOOT_S=600 MACHINE_CONNECT_S=30
 QEMU_OPTIONS=(-accel 'tcg,tb-size=512' -cpu 'qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand' -smp 1 -m 2048
@@ -56,24 +55,14 @@ drive_options() {
         ",children.1.size=$(qemu-img info "$1" | sed -n 's/^virtual size: .*(\([0-9]*\) bytes)$/\1/p')"
 }
 
-# plug_in PORT BRIDGE [MTU]
-plug_in() {
-    in_switch ip link del "$1" 2>/dev/null
-    in_switch ip tuntap add "$1" mode tap && in_switch ip link set "$1" mtu "${3:-1500}" master "$2" up
-}
-
 # machine_start HOST ADDRESS [QEMU-OPTION...]: switches on a host that has a disk. With cache=unsafe, qemu hands what the
 # guest flushes to this machine's page cache, which outlasts qemu. The guest's own page cache ends with it.
 machine_start() {
-    local dir=$MACHINES/$1 port=v-$1 drives private=()
+    local dir=$MACHINES/$1 port=v-$1 drives
     drives=(-drive "if=virtio,$(drive_options "$dir/disk")")
     [ ! -e "$dir/spare" ] || drives+=(-drive "if=virtio,$(drive_options "$dir/spare")")
-    plug_in "$port" br0 || return 1
-    if [ -n "${MACHINE_PRIVATE_MTU:-}" ]; then
-        plug_in "p-$1" br1 "$MACHINE_PRIVATE_MTU" || return 1
-        private=(-netdev "tap,id=private,ifname=p-$1,script=no,downscript=no"
-            -device "virtio-net-pci,netdev=private,romfile=,mac=$(printf '02:00:00:00:01:%02x' "${2##*.}")")
-    fi
+    in_switch ip link del "$port" 2>/dev/null
+    in_switch ip tuntap add "$port" mode tap && in_switch ip link set "$port" master br0 up || return 1
     rm -f "$dir/pid"
     in_switch setsid qemu-system-x86_64 "${QEMU_OPTIONS[@]}" -name "$1" -pidfile "$dir/pid" \
         -monitor "unix:$dir/monitor,server,nowait" \
@@ -82,7 +71,7 @@ machine_start() {
         "${drives[@]}" -netdev "tap,id=net,ifname=$port,script=no,downscript=no" \
         -device "virtio-net-pci,netdev=net,romfile=,mac=$(printf '02:00:00:00:00:%02x' "${2##*.}")" \
         -chardev "file,id=console,path=$dir/console,append=on" -serial chardev:console \
-        -chardev stdio,id=journal,signal=off -device virtio-serial-pci -device virtconsole,chardev=journal "${private[@]}" "${@:3}" \
+        -chardev stdio,id=journal,signal=off -device virtio-serial-pci -device virtconsole,chardev=journal "${@:3}" \
         </dev/null 2>>"$dir/console" | split_journal "$dir/log" >/dev/null 2>&1 &
     until [ -s "$dir/pid" ]; do
         kill -0 $! 2>/dev/null || { tail -n 5 "$dir/console" >&2 && return 1; }

@@ -1,9 +1,8 @@
 #!/bin/bash
 # Prints a folder with the disk, the kernel and the initramfs of a virtual machine (qemu.sh). The disk of an `empty` machine
 # is the system of empty_disk.sh. That of a `node` has Docker and this checkout's package, with the daemons enabled.
-# A `rented` machine is an empty one of Debian testing with Ubuntu's traits (rented.sh).
-#   vm_disk.sh empty|node|rented [debian12|debian13|debian14]      the default is LAB_VM_SYSTEM, or else this machine's system
-#   vm_disk.sh kernel [SYSTEM]                                     prints the folder of the unpacked kernel instead
+#   vm_disk.sh empty|node [debian12|debian13|debian14]      the default is LAB_VM_SYSTEM, or else this machine's system
+#   vm_disk.sh kernel [SYSTEM]                              prints the folder of the unpacked kernel instead
 # The engine's folder has the images of the archives in LAB_VM_IMAGES, which an emulated processor would take minutes to load.
 # The folder stays in SKEP_LAB_CACHE until a file that it is made from changes. Removing that cache brings a newer kernel.
 set -euo pipefail
@@ -20,7 +19,6 @@ kernel=$cache/kernel-$system
 read -ra archives <<<"${LAB_VM_IMAGES:-}"
 case $kind in
 empty) store=overlay2 ;;
-rented) store=containerd ;;
 *) store=${LAB_IMAGE_STORE:-overlay2} ;;
 esac
 
@@ -126,7 +124,6 @@ make_disk() {
         cp "$2" "$root/skep.deb"
         chroot "$root" sh -ec 'dpkg -i /skep.deb && rm /skep.deb && systemctl enable skep-managerd skep-agentd'
     else
-        [ "$kind" != rented ] || inside "$root" bash -c "$(<"$here/rented.sh")"
         echo 'deb [trusted=yes] file:/srv/packages ./' >"$root/etc/apt/sources.list"
     fi
     if [ "$kind" != empty ]; then
@@ -137,15 +134,10 @@ make_disk() {
     fi
     chroot "$root" sh -c 'for group in input kvm render sgx; do groupadd -f -r $group; done' # as udev's installation does
     for unit in "${MASKED_UNITS[@]}"; do ln -sf /dev/null "$root/etc/systemd/system/$unit"; done
-    find "$root/usr/lib/systemd/system-generators" -mindepth 1 ! -name 'netplan*' -delete # they would only lengthen the boot
+    find "$root/usr/lib/systemd/system-generators" -mindepth 1 -delete # they would only lengthen the boot
     rm -rf "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin "$root"/etc/dpkg/dpkg.cfg.d/skep "$root"/root/.bashrc \
         "$root"/var/lib/dbus/machine-id "$root"/usr/share/{locale,man}/* "${root:?}"/boot
-    if [ "$kind" = rented ]; then
-        rm "$root"/etc/systemd/system/{systemd-udev-trigger,modprobe@}.service
-        ln -sf ../run/systemd/resolve/stub-resolv.conf "$root/etc/resolv.conf"
-    else
-        : >"$root/etc/resolv.conf"
-    fi
+    : >"$root/etc/resolv.conf"
     # The journal is also written to a port of qemu, where it outlasts a power cut and can be read while the machine is off.
     printf '%s\n' '[Journal]' Storage=volatile ForwardToConsole=yes TTYPath=/dev/hvc0 MaxLevelConsole=debug RateLimitBurst=0 |
         install -D -m 0644 /dev/stdin "$root/etc/systemd/journald.conf.d/lab.conf"
@@ -174,7 +166,7 @@ build() {
 }
 
 [ "$(dpkg --print-architecture)" = amd64 ] || { echo "vm_disk.sh: virtual machines need an amd64 system" >&2 && exit 1; }
-inputs=("$here"/{vm_disk,empty_disk,initramfs,rented}.sh "${archives[@]}")
+inputs=("$here"/{vm_disk,empty_disk,initramfs}.sh "${archives[@]}")
 [ "$kind" != node ] || inputs+=(build/release/{managerd,agentd,ctl,skep-api,skep-floating,skep-gate,skep-tar} deploy/{*.sh,systemd/*,sysctl/*}
     ${LAB_VM_PACKAGE:+"$LAB_VM_PACKAGE"})
 folder=$cache/disk-$kind-$system-$store-$(cat "${inputs[@]}" | sha256sum | cut -c 1-16)

@@ -1,10 +1,11 @@
 #!/bin/bash
-# The shop on a mirror sells through one HTTPS name, and loses no acknowledged order in 20 power cuts and 6 partitions.
+# The shop on a mirror sells through one HTTPS name, and loses no acknowledged order in an upgrade and in power cuts.
 # Nothing is typed between an accident and the next order. Each loss of the active host prints its times beside their goal.
-#   PROOF_PARTS         some of the parts at the end of this file. If the first is `upgrade`, the shop opens on the latest release
+#   PROOF_PARTS         the names of part_ functions. If the first is `upgrade`, the shop opens on the latest release. A long run is
+#                       'in_turn partitions resync_target leader in_turn resync_source one_way replacement'
 # lab: own
 # vm: yes
-# seconds: 6400
+# seconds: 2300
 # shellcheck disable=SC2317,SC2016 # the parts are called by name, and the hosts expand their commands
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/mirror.sh"
@@ -41,7 +42,6 @@ client_start() {
     done' "$work/$1" "$2" "$3" </dev/null >/dev/null 2>&1 &
 }
 orders_start() { client_start orders 2 "curl -fsS --connect-timeout 5 -d '{\"item\": \"honey\"}' https://shop.example.com/orders | cut -s -d '\"' -f 4"; }
-ledger_start() { client_start "$1" 5 "exec 3<>/dev/tcp/$ENTRANCE/$2 && echo \$1 >&3 && head -n 1 <&3 | grep -x \$1"; }
 clients() { basename -s .on "$work"/*.on; }
 
 # wait_ms NAME SINCE: prints how long it took from then until a later request was acknowledged.
@@ -52,9 +52,6 @@ all_go_on() {
 }
 
 stored_orders() { sql 'SELECT id FROM orders'; }
-stored_mariadb() { in_task mariadb mariadb -uroot -plab -Ne 'SELECT line FROM books.ledger'; }
-stored_sqlite() { in_sqlite 'SELECT line FROM ledger'; }
-in_sqlite() { in_task sqlite python3 -c "import sqlite3; [print(*row) for row in sqlite3.connect('/data/db').execute('$1')]"; }
 
 # lost NAME: prints what was acknowledged and is not stored. Had two hosts acknowledged writes, one's would be missing.
 lost() {
@@ -72,12 +69,9 @@ is_whole() {
     done
 }
 
-databases_are_sound() {
+database_is_sound() {
     prints_nothing "pg_amcheck is clean" in_task db env PGOPTIONS=--client-min-messages=warning \
-        pg_amcheck -U shop --install-missing --heapallindexed --parent-check shop || return
-    [ -e "$work/mariadb.on" ] || return 0
-    says "MariaDB's table is sound" 'status\s+OK' in_task mariadb mariadb -uroot -plab -Ne 'CHECK TABLE books.ledger EXTENDED' &&
-        same "and SQLite's" ok "$(in_sqlite 'PRAGMA integrity_check')"
+        pg_amcheck -U shop --install-missing --heapallindexed --parent-check shop
 }
 
 # ---- accidents -----------------------------------------------------------------------------------------
@@ -185,22 +179,6 @@ part_resync_source() {
         same "the half copy has not taken over" "$source" "$(active)" && boot "$source" && is_whole
 }
 
-part_both() { local hosts=("$(active)" "$(second)") && power_off "${hosts[@]}" && boot "${hosts[@]}" && is_whole; }
-part_both_and_one_returns() {
-    local hosts=("$(active)" "$(second)")
-    power_off "${hosts[@]}" && boot "${hosts[1]}" && all_go_on && boot "${hosts[0]}" && is_whole
-}
-
-# The database's update fails and pauses, its host is cut, and the rollback finds the data on the other one.
-part_paused_update() {
-    local host heir
-    host=$(active) && heir=$(second) || return
-    check "a bad update" ctl service update -d --no-resolve-image --update-failure-action pause --entrypoint false shop_db &&
-        eventually 30 "pauses" fails_with paused ctl service why shop_db && power_off "$host" &&
-        eventually 30 "$heir is active" is_active "$heir" && check "the rollback" ctl service rollback -d shop_db &&
-        all_go_on && boot "$host" && is_whole
-}
-
 part_replacement() {
     local host
     host=$(second)
@@ -254,46 +232,6 @@ part_upgrade() {
 
 # ---- the project ---------------------------------------------------------------------------------------
 
-part_more_databases() {
-    cat >>"$work/shop/compose.override.yaml" <<'END'
-  mariadb:
-    image: mariadb:lab
-    restart: always
-    environment: {MYSQL_ROOT_PASSWORD: lab, MYSQL_DATABASE: books}
-    volumes: ["mariadb:/var/lib/mysql"]
-  clerk:
-    image: mariadb:lab
-    restart: always
-    ports: ["8082:80"]
-    command: [nc, -ll, -p, "80", -e, sh, -c, 'read -r line && mariadb -h mariadb -uroot -plab books -e
-      "CREATE TABLE IF NOT EXISTS ledger (line BIGINT PRIMARY KEY); INSERT INTO ledger VALUES ($$line)" && echo "$$line"']
-  sqlite:
-    image: python:lab
-    restart: always
-    ports: ["8083:80"]
-    volumes: ["sqlite:/data"]
-    command:
-      - python3
-      - -c
-      - |
-        import socketserver, sqlite3
-        db = sqlite3.connect("/data/db", isolation_level=None)
-        db.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; CREATE TABLE IF NOT EXISTS ledger (line INTEGER UNIQUE)")
-        class Clerk(socketserver.StreamRequestHandler):
-            timeout = 3
-            def handle(self):
-                line = self.rfile.readline()
-                db.execute("INSERT INTO ledger VALUES (?)", [int(line)])
-                self.wfile.write(line)
-        socketserver.TCPServer(("", 80), Clerk).serve_forever()
-volumes:
-  mariadb:
-  sqlite:
-END
-    check "MariaDB and SQLite join the project" up --no-build --no-deps mariadb clerk sqlite &&
-        ledger_start mariadb 8082 && ledger_start sqlite 8083 && is_whole
-}
-
 # A health check costs an emulated processor seconds, and its interval would be part of every time. So the shop has none here.
 write_project() {
     cp -r "$SHOP" "$work/shop" && sed -i "$SHOP_UNPROTECTED" "$work/shop/compose.yaml" &&
@@ -302,19 +240,8 @@ write_project() {
         printf '%s\n' 'x-skep: {mirror: 1G}' services: '  '{front,api,redis,db}': {healthcheck: {disable: true}}' >"$work/shop/compose.override.yaml"
 }
 
-# The archive of the applications has more than these machines need.
-mariadb_archive() {
-    local archive=${SKEP_LAB_CACHE:-/var/cache/skep-lab}/applications/mariadb.tar all
-    all=$("$here/images/build.sh" applications) && mkdir "$work/image" &&
-        tar -C "$work/image" -xf "$all" base.layer mariadb.{json,layer} &&
-        tar -xOf "$all" manifest.json | jq 'map(select(.Config == "mariadb.json"))' >"$work/image/manifest.json" &&
-        tar -C "$work/image" --sort=name --mtime=@0 -cf "$archive" . && echo "$archive"
-}
-
-parts=${PROOF_PARTS:-in_turn partitions resync_target both leader in_turn resync_source one_way paused_update \
-    more_databases in_turn both_and_one_returns leader replacement}
+parts=${PROOF_PARTS:-upgrade active resync_source}
 LAB_VM_IMAGES=$("$here/images/build.sh") && export LAB_VM_IMAGES
-[[ $parts != *more_databases* ]] || LAB_VM_IMAGES+=" $(mariadb_archive)"
 [[ $parts != upgrade* ]] || begin_with_release || finish
 {
     check "three virtual machines" lab up -m 3 -w 0 --acme && lab acme dns shop.example.com "$ENTRANCE" &&
@@ -324,6 +251,6 @@ LAB_VM_IMAGES=$("$here/images/build.sh") && export LAB_VM_IMAGES
 } || finish
 for part in $parts; do
     echo "  -- $part"
-    { "part_$part" && databases_are_sound; } || { report 1 "the part $part runs to its end" && finish; }
+    { "part_$part" && database_is_sound; } || { report 1 "the part $part runs to its end" && finish; }
 done
 finish

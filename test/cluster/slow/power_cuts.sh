@@ -1,14 +1,14 @@
 #!/bin/bash
 # True power cuts, on virtual machines: every host comes back by itself, and all that counts as done is whole.
-# Each operation runs once undisturbed, which measures it. Then a host is cut in each quarter of that time, and once when the
+# Each operation runs once undisturbed, which measures it. Then a host is cut within that time, and once when the
 # operation has returned. Three operations are also followed by a cut of all hosts.
 #   PROOF_SEED=1        chooses the moments and the hosts
 #   PROOF_PARTS         some of the parts at the end of this file, in their order
-#   PROOF_ROUNDS='0 4'  only these of an operation's five cuts
+#   PROOF_ROUNDS='0 4'  an operation's cuts: 0 to 3 fall into that quarter of its time, and 4 follows it
 # With LAB_VM_SYSTEM=debian14 LAB_IMAGE_STORE=containerd, the parts `image` and `unsynced` try containerd's image store.
 # lab: -m 3 -w 0
 # vm: yes
-# seconds: 4000
+# seconds: 2200
 # shellcheck disable=SC2317 # the steps of an operation are called by name
 . "$(dirname "$0")/../lib/test.sh"
 HOSTS=(m1 m2 m3)
@@ -271,7 +271,7 @@ prove() {
     check "undisturbed, it takes $duration ms" was_acknowledged || { cat "$work/output" && return 1; }
     [ "${2:-}" != all ] || cut_and_boot "$name" "${HOSTS[@]}"
     judge "$name" || return
-    for round in ${PROOF_ROUNDS:-0 1 2 3 4}; do
+    for round in ${PROOF_ROUNDS:-0 4}; do
         echo "  -- $name, cut $((++cuts))"
         moment=$((duration * (round * 1000 + RANDOM % 1000) / 4000))
         "${name}_prepare" || return

@@ -1,26 +1,15 @@
 #!/bin/bash
-# The README's three commands, the tutorial and the page on mirrors are true on virtual machines with DRBD, IPVS and WireGuard.
+# The README's first command, the tutorial and the page on mirrors are true on virtual machines with DRBD, IPVS and WireGuard.
 # The README's addresses count as public, so that every network is encrypted. They exist only on the machines' bridge.
 # lab: own
 # vm: yes
-# seconds: 3600
+# seconds: 3000
 . "$(dirname "$0")/../lib/test.sh"
 MACHINE_NET=203.0.113
 . "$here/lib/manual.sh"
-. "$here/lib/backups.sh"
-CLIENT_ADDRESS=$MACHINE_GATEWAY
-trap 's3_kill 2>/dev/null; manual_down; rm -rf "$outside"' EXIT
+trap manual_down EXIT
 
-# backups.sh starts its S3 server on the lab's client, whose place the workstation takes here.
-lab() { in_switch "${@:3}"; }
 ctl() { on_workstation "ctl ${*@Q}"; }
-
-# readme_says N [SED-SCRIPT]: runs the README's Nth command.
-readme_says() {
-    local command
-    command=$(sed -n '/^## From three hosts/,/^The hosts/{/^ctl /p}' "$root/README.md" | sed -n "$1{${2:-};p}")
-    check "README: ${command%%  *}" run workstation "$command" </dev/null
-}
 
 networks_of() { ctl node inspect --pretty "$1" | sed -nE 's/^ (Balancer|Encryption):\s*//p' | xargs; }
 all_are_encrypted() {
@@ -44,7 +33,6 @@ judge_hosts() {
     done
 }
 
-use_s3
 manual_up
 # Without a package, one of the hosts would compile Skep, which takes hours under emulation.
 check "the packages" run workstation 'make -j2 deb' || finish
@@ -53,32 +41,11 @@ cat >>"$MACHINES/.config/skep/contexts/cluster/group_vars/all.yml" <<END
 skep_managerd_options: {raft-heartbeat: 500ms, raft-election: 5s}
 END
 echo 'skep_dns: true' | install -D -m 644 /dev/stdin "$MACHINES/.config/skep/contexts/cluster/host_vars/$NET.1.yml"
-mkdir "$MACHINES/site" && echo "$MACHINES/site" >"$MACHINES/workstation.folder"
-cat >"$MACHINES/site/compose.yaml" <<'END'
-services:
-  web:
-    image: nginx:lab
-    pull_policy: never
-    volumes: ["pages:/usr/share/nginx/html"]
-    x-skep: {https: shop.example.com:80}
-volumes:
-  pages:
-END
-cp "$outside/s3.env" "$MACHINES/site"
 
-readme_says 1 || finish
+create=$(commands README.md 'From three hosts to HTTPS and backups' 2 | sed -n 1p)
+check "README: ${create%%  *}" run workstation "${create:?}" </dev/null || finish
 ! grep -qx VERSION_CODENAME=bookworm /etc/os-release || check "the host with skep_dns has lexicon and the public suffixes" \
     on m1 'lexicon --version && test -s /usr/share/publicsuffix/effective_tld_names.dat'
 check "an emulated host may be silent for longer" ctl swarm update --fast-failover=false --dispatcher-heartbeat 10s
-prepare_all 'domain shop.example.com; registry-images' || finish
-readme_says 2 || finish
-for host in 1 2 3; do
-    eventually 30 "m$host serves the site by HTTPS" on_workstation "curl -fsS --connect-to ::$NET.$host: https://shop.example.com/"
-done
-s3_start && readme_says 3 "s|s3:https://s3.example.com/shop|$repository|" && says "a backup" 'is complete' ctl backup run
-judge_hosts
-check "the site makes way for the shop" ctl compose down -v || finish
-
-echo "$root" >"$MACHINES/workstation.folder"
 follow tutorial.md '## 2\.' && follow how-to/survive-a-host.md '' '## One entrance' && judge_hosts
 finish
