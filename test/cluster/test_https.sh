@@ -1,6 +1,5 @@
 #!/bin/bash
 # Every host serves a service by HTTPS, with pebble as the certificate authority: protocols, options, refusals and faults.
-# test/cluster/slow/https.sh has updates, renewals and failovers under load.
 # lab: own
 # seconds: 90
 # gate: HTTPS

@@ -6,6 +6,9 @@
 
 new() { ctl service create --detach "$@"; }
 
+# Started by hand beside its service, a daemon must not take the running one's socket or containers.
+for daemon in managerd agentd; do refuses "a second $daemon is turned away" "another $daemon runs" lab exec m1 timeout 60 $daemon; done
+
 # ---- joining: a managerd of its own on the host `client`, which belongs to no cluster --------------
 state=/run/newcomer
 check "a managerd that is in no cluster" lab exec client bash -c "

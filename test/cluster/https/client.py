@@ -6,8 +6,6 @@ import queue
 import socket
 import ssl
 import sys
-import threading
-import time
 
 ROOTS = "/etc/ssl/certs/ca-certificates.crt"
 TLS = ssl.create_default_context(cafile=ROOTS)
@@ -79,33 +77,5 @@ def grpc_echo(name):
     print(call.code().name, call.details())
 
 
-def post_repeatedly(flag_file, connection, kind, pause_s):
-    while os.path.exists(flag_file):
-        began_ms = time.time_ns() // 1000000
-        try:
-            connection.request("POST", "/", b"honey")
-            response = connection.getresponse()
-            response.read()
-            result = f"{response.status} {response.getheader('X-Task')} {response.getheader('X-Version')}"
-        except (OSError, http.client.HTTPException) as error:
-            result = repr(error)
-            connection.close()
-        os.write(1, f"{began_ms} {connection.through} {connection.host} {kind} {result}\n".encode())
-        if kind == "new":
-            connection.close()
-        time.sleep(pause_s)
-
-
-def load(flag_file, names, hosts):
-    """Posts to every name through every host while the file exists. Unlike curl, it never repeats a request.
-
-    It prints `MILLISECONDS HOST NAME KIND STATUS TASK VERSION` for each. An idle connection outlasts a reload and a
-    task, so its next request reaches a former worker of the proxy.
-    """
-    pauses_s = {"busy": 0.05, "new": 0.25, "idle": 7}
-    for name, host, kind in itertools.product(names.split(), hosts.split(), pauses_s):
-        threading.Thread(target=post_repeatedly, args=(flag_file, Connection(name, host), kind, pauses_s[kind])).start()
-
-
-COMMANDS = {"stream": stream, "proxied": proxied, "websocket": websocket, "grpc_echo": grpc_echo, "load": load}
+COMMANDS = {"stream": stream, "proxied": proxied, "websocket": websocket, "grpc_echo": grpc_echo}
 COMMANDS[sys.argv[1]](*sys.argv[2:])

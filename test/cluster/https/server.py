@@ -47,8 +47,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif self.path == "/continue":
             self.may_continue.set()
             self.respond(200)
-        elif self.path == "/ready":
-            self.respond(503 if os.path.exists("/tmp/unready") else 200)
         else:
             headers = {name.lower(): ",".join(self.headers.get_all(name)) for name in self.headers}
             self.respond(200, path=self.path, **headers)
@@ -101,8 +99,6 @@ def serve_grpc():
     server.wait_for_termination()
 
 
-if os.environ.get("VERSION") == "broken":
-    sys.exit("this version cannot start")
 signal.signal(signal.SIGTERM, lambda *arguments: os._exit(0))
 for protocol in sys.argv[1:]:
     threading.Thread(target={"websockets": serve_websockets, "grpc": serve_grpc}[protocol], daemon=True).start()
