@@ -13,7 +13,6 @@ plain_restic() {
 }
 newest_backup() { ctl backup ls -q "$@" | sed -n 1p; }
 node_of() { ctl volume inspect --format '{{.Node}}' "$1"; }
-runs_restic() { lab exec "$1" pgrep -x restic; }
 # stored PATH [FILE]: prints a file of the newest snapshot of that path. A prune may be running.
 stored() { plain_restic dump --no-lock --tag complete --path "$1" latest "$1${2:-}"; }
 

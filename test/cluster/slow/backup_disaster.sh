@@ -2,7 +2,7 @@
 # The shop is backed up to S3 under load, and every host is destroyed. A rehearsal on one host leaves no trace outside it. The
 # recovery on three new hosts has HTTPS, the built image, the secrets and every order up to the backup.
 # lab: own
-# seconds: 1200
+# seconds: 200
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/shop.sh"
 . "$here/lib/backups.sh"

@@ -2,7 +2,7 @@
 # A wrong password, a full or read-only repository, a stale lock and a damaged snapshot each give a clear error and a message,
 # and lose nothing. The repository is a small disk behind an SFTP server. FAULTS selects some of them.
 # lab: own
-# seconds: 3600
+# seconds: 300
 # shellcheck disable=SC2317 # the faults are called by name
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/backups.sh"

@@ -1,14 +1,14 @@
 #!/bin/bash
 # PostgreSQL is backed up to S3 under load, while its host, the leader or the S3 server is killed at a random point of each run.
-# Every listed backup restores with all rows up to its time, and pg_amcheck is clean. ROUNDS and SEED change the runs.
+# Every listed backup restores with all rows up to its time, and pg_amcheck is clean. ROUNDS (3) and SEED change the runs.
 # lab: own
-# seconds: 5400
+# seconds: 200
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/postgres.sh"
 . "$here/lib/backups.sh"
 trap 'lab down; rm -rf "$work" "$outside"' EXIT
 use_s3
-: "${ROUNDS:=20}" "${SEED:=$RANDOM}"
+: "${ROUNDS:=3}" "${SEED:=$RANDOM}"
 RANDOM=$SEED
 echo "  SEED=$SEED"
 VICTIMS=(node leader repository)

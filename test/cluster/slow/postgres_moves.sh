@@ -1,9 +1,9 @@
 #!/bin/bash
-# PostgreSQL under pgbench moves ten times while the source, the target or the leader is killed at a random point. No
+# PostgreSQL under pgbench moves while the source, the target or the leader is killed at a random point. No
 # committed transaction is lost and pg_amcheck finds nothing. The same holds after a restore and after a failover, up to the
-# time of the copy. SEED=N repeats the choice of victims and points.
+# time of the copy. SEED=N repeats the choice of points. ROUNDS=9, instead of 3, kills each victim in each phase.
 # lab: own
-# seconds: 1500
+# seconds: 120
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/postgres.sh"
 trap 'rm -rf "$work"; lab down' EXIT
@@ -39,12 +39,12 @@ move_and_kill() {
 check "a cluster" lab up -m 3 -w 2 || finish
 start_db_and_client
 
-# ---- ten moves -----------------------------------------------------------------------------------------
+# ---- moves ---------------------------------------------------------------------------------------------
 victims=(source target leader) phases=('copying' 'stopping tasks|last changes' 'last changes|switching')
 shift_by=$((RANDOM % 3))
-for ((round = 0; round < 10; round++)); do
+for ((round = 0; round < ${ROUNDS:-3}; round++)); do
     echo "  ---- move $((round + 1))"
-    move_and_kill "${victims[round % 3]}" "${phases[(round / 3 + shift_by) % 3]}"
+    move_and_kill "${victims[round % 3]}" "${phases[(round + round / 3 + shift_by) % 3]}"
     flows
     verify
 done

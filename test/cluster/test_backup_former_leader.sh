@@ -1,8 +1,9 @@
 #!/bin/bash
 # A leader that loses its majority ends the restic of its step, even if that does not respond, and the run goes on later.
 # lab: own
+# failover: yes
 # seconds: 180
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 outside=$(mktemp -d -p /tmp)
 trap 'lab down; rm -rf "$outside"' EXIT
 

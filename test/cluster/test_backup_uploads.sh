@@ -3,7 +3,7 @@
 # fail and hang, and an agent that is killed.
 # lab: -m 1 -w 0
 # seconds: 120
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 . "$here/lib/backups.sh"
 
 in_db() { ctl exec app_db.1 sh -ec "$1"; }
