@@ -1,6 +1,6 @@
 #!/bin/bash
 # Which of ssh's questions the cluster commands answer from memory, and what they do while a login takes long.
-# A script stands for ssh, because the questions need tokens and PAM modules. slow/cluster_login.sh uses the real one.
+# A script stands for ssh, because the questions need tokens and PAM modules.
 # lab: own
 # seconds: 30
 . "$(dirname "$0")/lib/test.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # The filters of the Ansible role that judge a host's system, choose its address, and word the warnings.
-# slow/cluster_login.sh runs them with real hosts.
 # lab: own
 # seconds: 5
 . "$(dirname "$0")/lib/test.sh"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Which package the playbook chooses for a host, and whether it replaces the installed one. slow/dist_upgrade.sh has real hosts.
+# Which package the playbook chooses for a host, and whether it replaces the installed one.
 # lab: own
 # seconds: 30
 . "$(dirname "$0")/lib/test.sh"

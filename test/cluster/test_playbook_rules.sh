@@ -1,6 +1,6 @@
 #!/bin/bash
 # The parts of the Ansible role that need no systemd: it checks options with the daemons, keeps settings made by hand,
-# and compares the cluster with an inventory. test/cluster/slow/maintenance.sh runs the whole playbook.
+# and compares the cluster with an inventory. test/cluster/slow/cluster_week.sh runs the whole playbook.
 # lab: -m 1 -w 2
 # seconds: 90
 . "$(dirname "$0")/lib/test.sh"

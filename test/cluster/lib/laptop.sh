@@ -1,5 +1,5 @@
 # A laptop that has only the client, and empty hosts that it reaches with SSH, for the tests of the `cluster` commands.
-# Sourced after test.sh. PROOF_PACKAGES and PROOF_CFLAGS are described in slow/cluster_create.sh.
+# Sourced after test.sh. PROOF_PACKAGES may name a folder with skep and skep-client for Debian 12, instead of `make deb`.
 . "$here/lib/machines.sh"
 . "$here/lib/shop.sh"
 root=$here/../..
@@ -24,7 +24,6 @@ echo '127.0.0.1 localhost $1' >/etc/hosts
 : >/etc/resolv.conf
 useradd -m -p '*' admin && cp -r /root/.ssh /home/admin && chown -R admin /home/admin
 echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
-printf '#!/bin/sh\nexec /usr/bin/gcc "\$@" %s\n' '${PROOF_CFLAGS:-}' >/usr/local/bin/gcc && chmod +x /usr/local/bin/gcc
 ! command -v dockerd
 SCRIPT
 }
@@ -42,7 +41,6 @@ rm "$(command -v dockerd)"
 printf '%s\n' 'StrictHostKeyChecking accept-new' 'LogLevel ERROR' 'Host third' 'HostName 10.78.0.3' 'User root' >/home/dev/.ssh/config
 useradd dev && chown -R dev /home/dev
 dpkg -i /srv/packages/skep-client_*+debian12_*.deb
-rm -f /usr/share/skep/packages/*+debian13_* # whatever was built before, a host builds it
 SCRIPT
 }
 

@@ -11,14 +11,6 @@ machine_mount() {
         mount -t overlay overlay -o "lowerdir=$2,upperdir=$dir/up,workdir=$dir/work" "$dir/root" && machine_name "$1" "$dir/root"
 }
 
-# machine_clone ORIGINAL HOST ADDRESS: boots a copy of a running host's whole disk.
-machine_clone() {
-    mkdir "$MACHINES/$2" || return 1
-    cp -a "$MACHINES/$1"/{up,engine} "$MACHINES/$2" # temporary files may vanish meanwhile
-    machine_declare "$2" "$3"
-    machine_mount "$2" "${MACHINE_DISKS[$1]:-/}" && machine_start "$2" "$3"
-}
-
 machine_boot() { # HOST ADDRESS
     local dir=$MACHINES/$1 root=$MACHINES/$1/root
     mkdir -p "$dir/up" "$dir/engine"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Two admins with different lists of hosts add, upgrade, replace and remove hosts, also while one of them is dead.
-# Runs on Debian 12. PROOF_PACKAGES is described in cluster_create.sh. PROOF_PARTS may name the first few of the parts
+# Runs on Debian 12. PROOF_PACKAGES is described in lib/laptop.sh. PROOF_PARTS may name the first few of the parts
 # at the end of this file.
 # lab: own
 # seconds: 1500

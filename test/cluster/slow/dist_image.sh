@@ -2,7 +2,7 @@
 # The client's image builds and deploys the shop with a deployer's credential, as docs/how-to/deploy-from-ci.md says.
 #   DIST  a folder with the files of `make dist`; see lib/dist.sh
 # lab: own
-# seconds: 1200
+# seconds: 600
 . "$(dirname "$0")/../lib/test.sh"
 raise_session_priority
 . "$here/lib/dist.sh"

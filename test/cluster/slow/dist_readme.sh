@@ -2,26 +2,13 @@
 # A user without tools unpacks the client, and runs the README's commands against Debian 12, 13 and testing. Nothing compiles.
 #   DIST          a folder with the files of `make dist`; see lib/dist.sh
 #   PROOF_SYSTEM  the workstation's system, instead of debian12
-#   PROOF_HOLD    a file. Run without run.sh, the test then only boots the machines for a trial by hand, and writes a script to
-#                 that file: `FILE [COMMAND]` logs in as the user. Removing the file ends the machines.
 # lab: own
-# seconds: 1800
+# seconds: 1000
 . "$(dirname "$0")/../lib/test.sh"
 raise_session_priority
 . "$here/lib/dist.sh"
 . "$here/lib/readme.sh"
 system=${PROOF_SYSTEM:-debian12}
-
-hold() {
-    on workstation "usermod -p '*' dev && install -o dev -m 600 .ssh/authorized_keys ~dev/.ssh"
-    install /dev/stdin "$PROOF_HOLD" <<END
-#!/bin/sh
-exec ip netns exec $NETS-switch ssh -F $MACHINES/ssh_config -S none dev@workstation "\$@"
-END
-    echo "The hosts are root@$NET.1, .2 and .3. Log in with $PROOF_HOLD, and remove that file to end."
-    while [ -e "$PROOF_HOLD" ]; do sleep 1; done
-    finish
-}
 
 # The client's folder has an awkward name, and the user cannot write to it.
 install_client() {
@@ -57,7 +44,6 @@ run_everywhere() {
 needs_dist
 boot debian12 debian13 debian14 "$system"
 check "the user has the archive" install -m 644 "$DIST"/skep-client_*_linux_amd64.tar.gz "$disk/home/dev/skep" || finish
-[ -z "${PROOF_HOLD:-}" ] || hold
 install_client
 lacks_tool Ansible 1
 create_cluster

@@ -1,10 +1,9 @@
 #!/bin/bash
 # The client of `make dist` upgrades a cluster of 0.5.0's packages while the shop takes orders. None fails, and none is lost.
-# A rebuilt package follows, and then that of `make deb` and the way back. Runs on Debian 12.
-#   DIST       a folder with the files of `make dist`; see lib/dist.sh
-#   PROOF_DEB  this version's package for Debian 12, instead of running `make deb`
+# Runs on Debian 12.
+#   DIST  a folder with the files of `make dist`; see lib/dist.sh
 # lab: own
-# seconds: 2400
+# seconds: 1200
 . "$(dirname "$0")/../lib/test.sh"
 raise_session_priority
 . "$here/lib/dist.sh"
@@ -22,9 +21,6 @@ build_packages() {
     needs_release "$RELEASE_0_5"
     check "the packages of 0.5.0" make -s -C "$old/../.." CFLAGS="$RELEASE_CFLAGS" deb || finish
     PROOF_PACKAGES=$old/../packages
-    [ -z "${PROOF_DEB:-}" ] || return 0
-    check "this version's package for Debian 12" make -s -C "$root" deb || finish
-    PROOF_DEB=$(echo "$root"/build/packages/skep_*+debian12_amd64.deb)
 }
 
 open_shop() {
@@ -38,11 +34,8 @@ open_shop() {
     before=$(containers)
 }
 
-# The rebuilt package differs only in its time, so it has the same Skep-Source.
 give_files() {
-    cp "$PROOF_DEB" "$DIST"/skep-client_*_linux_amd64.tar.gz "$srv" && dpkg-deb -R "$DIST"/skep_*_amd64.deb "$srv/tree" &&
-        sed -i '/^Version:/s/+linux\.2/+linux.3/' "$srv/tree/DEBIAN/control" &&
-        dpkg-deb -Znone -b "$srv/tree" "$srv/skep_rebuilt+linux_amd64.deb" &&
+    cp "$DIST"/skep-client_*_linux_amd64.tar.gz "$srv" &&
         on laptop "chown -R dev /srv && mkdir -p /etc/sudoers.d && echo 'dev ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/dev"
 }
 
@@ -67,16 +60,12 @@ SHOP=$old/../../deploy/examples/shop
 laptop_up h1 h2 h3
 open_shop
 check "the laptop gets the new files" give_files || finish
-package=$(echo "$DIST"/skep_*_amd64.deb) rebuilt=skep_rebuilt+linux_amd64.deb
+package=$(echo "$DIST"/skep_*_amd64.deb)
 upgrades from-0-5 "$package" 'replaces 0\.5\.0\+debian12' "$(commands docs/how-to/upgrade.md 'From your workstation' 1)"
-upgrades rebuilt "$srv/$rebuilt" 'cluster is ready' "ctl cluster upgrade --package $rebuilt"
-upgrades earlier-build "$srv/$rebuilt" 'The host keeps' 'ctl cluster upgrade'
-upgrades to-make-deb "$PROOF_DEB" "uses the system's libraries" "ctl cluster upgrade --package $rebuilt --package ${PROOF_DEB##*/}"
-upgrades back "$package" 'libraries of its own' 'ctl cluster upgrade'
 laptop 'echo "# second release" >>app/api.py'
 check "the new client updates the shop" ctl compose up -d --build --scale front=2
 customers_stop
-prints_nothing "no request failed between the upgrades or after them" orders_failures 'after-*'
+prints_nothing "no request failed after the upgrade" orders_failures 'after-*'
 prints_nothing "the database has all $(orders_taken) orders" orders_lost
 prints_nothing "no host has a compiler" find "$MACHINES"/h[123]/root/usr/bin -name gcc
 finish

@@ -56,7 +56,7 @@ for other in docker-ce-cli podman-docker; do
     same "one with $other keeps that" 'Inst client' "$(apt_adds "$recommends" $other)"
 done
 
-# test/cluster/slow/cluster_create.sh has real hosts. Here, nothing listens on the host's port.
+# test/cluster/slow/cluster_week.sh has real hosts. Here, nothing listens on the host's port.
 client=(env XDG_CONFIG_HOME="$work/config" ANSIBLE_HOME="$work/ansible" unshare --net "$work/usr/bin/ctl")
 exec </dev/null
 refuses "the playbook names a host that it cannot reach" '127.0.0.1 port 2222' "${client[@]}" cluster create root@127.0.0.1:2222
