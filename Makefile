@@ -313,7 +313,7 @@ help:
 	@echo "make mutants   plant bugs, one at a time, which the simulator must find"
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
 	@echo "make proofs    the run before a release: the slow cluster tests and the planted bugs; a skipped test fails (root)"
-	@echo "               PROOFS='slow/https.sh ...': only these cluster tests"
+	@echo "               PROOFS='slow/manual.sh ...': only these cluster tests"
 	@echo "make torture   build test/torture: real managers under faults, judged (test/torture/README.md)"
 	@echo "make vm        tests of kernel parts in a virtual machine (qemu, a Debian kernel)"
 	@echo "make fuzz      a short run of every fuzz target; make fuzz-corpus only replays their inputs, without clang"

@@ -54,7 +54,7 @@ refuses "a network that is not attachable" "not manually attachable" dk run --rm
 refuses "no such network" "network nowhere not found" dk run --rm --network nowhere busybox true
 says "one without a network of the cluster is the engine's affair" "^hi$" dk run --rm busybox echo hi
 
-# ---- local networks too (test/cluster/slow/local_networks.sh has every order) ---------------------------------
+# ---- local networks too ---------------------------------------------------------------------------------------
 check "a local network" dk network create local
 check "a container there" dk run -d --name near --network local busybox sleep 600
 check "joins the cluster's network" dk network connect back near

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The page of `ctl ui` in Chromium, and the requests that its server refuses.
-# The browser's steps are in test/ui/scenario.py; UI_STEPS names those to run. test/cluster/slow/ui.sh runs the long ones.
+# The browser's steps are in test/ui/scenario.py; UI_STEPS names those to run. test_ui_trouble.sh runs the long ones.
 # lab: own
 # seconds: 600
 # gate: the web page

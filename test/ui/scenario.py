@@ -4,7 +4,7 @@
     test/ui/scenario.py READ_ONLY_URL WRITE_URL [STEP...]
 
 The lab has the hosts m1, w1 and w2. The last steps kill w2 and make w1 a manager.
-The steps in LONG_STEPS run only when they are named, as test/cluster/slow/ui.sh does.
+The steps in LONG_STEPS run only when they are named, as test/cluster/test_ui_trouble.sh does.
 """
 import base64
 import importlib

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A project of release 0.3.0 keeps its anonymous volumes through the upgrade, the next up, a lost host and a drain.
-# A named volume and its standby copy get their identity.
+# A named volume and its standby copy get their identity, and a standalone container keeps its cluster network.
 # lab: own
 # seconds: 300
 . "$(dirname "$0")/../lib/test.sh"
@@ -20,6 +20,8 @@ is_marked() {
     identity=$(ctl volume inspect --format '{{.Identity}}' ledger) && [ -n "$identity" ] &&
         [ "$(on_disk w1 volumes/ledger)" = "$identity" ] && [ "$(on_disk w2 'skep-copies/*/whole')" = "$identity" ]
 }
+docker_m1() { lab exec m1 docker -H unix:///run/skep/docker.sock "$@"; }
+reaches_peer() { lab docker m1 exec box ping -c1 -w2 peer; }
 waits() { ctl service ps --no-trunc old_db | grep "is on $host, which is down"; }
 runs_beside_host() { [ "$(node_of cache)" != "$host" ] && inside cache true; }
 
@@ -46,11 +48,16 @@ ctl service create -q --no-resolve-image --name ledger --init --constraint node.
     busybox sh -c 'touch /d/row; exec sleep 999' >/dev/null 2>&1
 ctl node update --availability active w2 >/dev/null
 eventually 40 "a named volume gets a standby copy under 0.3.0" has_standby
+check "Docker's API on m1" start_api m1
+check "an attachable network" docker_m1 network create -d overlay --attachable edge
+for name in box peer; do check "a container in it" docker_m1 run -d --name $name --network edge busybox sleep 999; done
+eventually 10 "they reach each other under 0.3.0" reaches_peer
 
 programs=$new
 lab stop m1 managerd && SKEP_BUILD=$new lab start m1 managerd
 for each in m1 w1 w2; do lab stop $each agentd && SKEP_BUILD=$new lab start $each agentd; done
 eventually 30 "the upgrade claims the volumes of running and stopped services" claims_are 4
+eventually 20 "the standalone containers keep their network" reaches_peer
 check "a refresh becomes due" ctl service update -d --volume-standby 2s ledger
 eventually 40 "it gives the named volume and its standby copy an identity" is_marked
 ctl service rm ledger >/dev/null

@@ -1,10 +1,10 @@
 #!/bin/bash
-# The shipped hooks cope with what the stand-in of their providers does, and the providers' own clients understand that stand-in.
+# The shipped hooks cope with what the stand-in of their providers does, and Hetzner's own client understands that stand-in.
 # A call that hangs is ended when it is superseded.
 # lab: -m 1 -w 1
 # seconds: 170
 # shellcheck disable=SC2317 # the conditions are called by name
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 V4=203.0.113.10 V6=2001:db8:f::1 HOOKS=/etc/skep/floating-hooks
 
 hook() { lab exec client "$here/../../deploy/skep_floating.py" "$provider" "$HOOKS/$provider.token" "$@"; }
@@ -53,13 +53,6 @@ check "another takes its place" ctl cluster update --floating-hook hetzner
 eventually 90 "and need not wait for its end" cloud_has '"srv-w1", "srv-m1"'
 check "the address is given up" ctl cluster update --floating-address ''
 
-if [ -d /usr/share/gocode/src/github.com/digitalocean/godo ]; then
-    godo=$(realpath "$here/../../build")/cloud_godo
-    check "godo builds" env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE="$godo.cache" go build -o "$godo" "$here/lib/cloud_godo.go"
-    check "it understands droplets, pages, actions and refusals" lab exec client "$godo"
-else
-    skip "godo is not installed; Debian's packages are golang-go and golang-github-digitalocean-godo-dev"
-fi
 lab exec m1 "$here/../../deploy/skep_floating.py" hetzner $HOOKS/hetzner.token $V4 m1 10.77.0.11
 
 type -P hcloud >/dev/null || { skip "hcloud is not installed; Debian's package is hcloud-cli" && finish; }

@@ -2,9 +2,10 @@
 # deploy/monitoring with Debian's Prometheus: each alert fires once for its real cause and is silent without it, and
 # every query of the dashboard returns data. Debian has no Grafana, so its service only shows which files it gets.
 # lab: own
+# failover: yes
 # seconds: 900
 # shellcheck disable=SC2016 # inner shells and jq expand these
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 source=$here/../../deploy/monitoring raft=/var/lib/skep/raft prometheus=10.77.0.11
 work=$(mktemp -d)
 trap 'rm -rf "$work"; lab down 2>/dev/null' EXIT

@@ -2,7 +2,7 @@
 # Constraint expressions and a node's limit of tasks work through ctl and through Docker's client.
 # lab: -m 1 -w 1
 # seconds: 40
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 
 client() { lab exec m1 docker -H unix:///run/skep/docker.sock "$@"; }
 tasks_say() { ctl service ps --no-trunc --format '{{.Node}} {{.CurrentState}} {{.Error}}' web | grep -E "$1"; }
@@ -25,5 +25,4 @@ check "the soft constraint is kept" shows '5:node.labels.zone in (a,b)' service 
 refuses "docker is told the column" "column 12" client service update -d --constraint-add 'node.id in a' web
 check "no limit" ctl node update --max-tasks 0 --label-rm cores --label-rm zone w1
 eventually 60 "the enforcer removes the tasks" tasks_say 'no node has node.labels.cores>9'
-check "clean up" ctl service rm web
 finish

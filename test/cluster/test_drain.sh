@@ -2,7 +2,7 @@
 # A service with the default update order loses no request in a drain; deadlines, waits and calling off.
 # lab: -m 1 -w 2
 # seconds: 300
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 
 drain() { ctl node update --availability drain "$@"; }
 exit_code() {
@@ -34,7 +34,4 @@ says "a deadline empties a node whose tasks find no other" "Warning: web.[1-3] h
     drain --deadline 2s --wait --wait-timeout 120s w2
 prints_nothing "no container runs there" task_on web w2
 
-check "remove the services" ctl service rm web logs
-check "activate w1" ctl node update --availability active w1
-check "activate w2" ctl node update --availability active w2
 finish

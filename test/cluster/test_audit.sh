@@ -1,8 +1,9 @@
 #!/bin/bash
 # The audit log with real managers: calls through a follower, refusals, secrets, and the loss of the leader.
 # lab: -m 3 -w 0
+# failover: yes
 # seconds: 90
-. "$(dirname "$0")/../lib/test.sh"
+. "$(dirname "$0")/lib/test.sh"
 dir=$(lab exec m2 mktemp -d)
 m2() { lab exec m2 ctl "$@"; }
 as() { m2 --identity "$dir/$1" --host 10.77.0.12:2377 "${@:2}"; }
@@ -50,8 +51,4 @@ check "m3's manager returns" lab start m3 managerd
 eventually 60 "the backup's record has waited" has 1 'root@m2,.*backup,,,done,1'
 check "changes are still listed" has 1 'ann,.*,service create,.*'
 says_not "the leader's refusals were never stored" 'service remove' records
-check "m1's manager returns" lab start m1 managerd
-check "the service goes" m2 service rm web
-check "and the users" m2 user rm ann bob
-check "and their folder" lab exec m2 rm -r "$dir"
 finish

@@ -3,4 +3,4 @@
 # a failing network path and a drain that moves a volume.
 # lab: own
 # seconds: 900
-UI_STEPS="check_service check_trouble only_own_requests" exec "$(dirname "$0")/../test_ui.sh"
+UI_STEPS="check_service check_trouble only_own_requests" exec "$(dirname "$0")/test_ui.sh"
