@@ -41,6 +41,18 @@ static int64_t waits_since(const Skep__Task *t)
     return t->unready_at != 0 ? t->unready_at : t->meta->updated_at;
 }
 
+static bool awaits_dependency(const Skep__Task *t)
+{
+    return task_is_assigned(t) && t->desired_state == SKEP__TASK_STATE__TASK_READY &&
+           reason_is_dependency(task_reason(t));
+}
+
+bool deadline_missed_by_move(struct pass *p, const Skep__Task *t)
+{
+    return !awaits_dependency(t) &&
+           pass_waited(p, waits_since(t), deadline_of(p, settings_of_update(p)));
+}
+
 bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Skep__Task *t)
 {
     const Skep__UpdateStatus *status = p->service->update_status;
@@ -48,9 +60,7 @@ bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Ske
     int64_t since = waits_since(t);
 
     if ((t->running_at != 0 && !t->status->unready) || task_has_ended(t) || status == NULL ||
-        p->awaited != NULL ||
-        (task_is_assigned(t) && t->desired_state == SKEP__TASK_STATE__TASK_READY &&
-         reason_is_dependency(task_reason(t))))
+        p->awaited != NULL || awaits_dependency(t))
         return false;
     if (t->running_at == 0)
         limit = MIN(limit, ADDEND_MAX_NS) + MIN(restart_delay_of(p, t), ADDEND_MAX_NS);

@@ -61,8 +61,7 @@ static bool finds_no_node(struct pass *p, const Skep__Task *t)
 /* Tells whether the successor t, which does not serve, is no longer worth waiting for. */
 static bool is_stuck(struct pass *p, const Skep__Task *t)
 {
-    return finds_no_node(p, t) ||
-           pass_waited(p, t->meta->created_at, deadline_of(p, settings_of_update(p)));
+    return finds_no_node(p, t) || deadline_missed_by_move(p, t);
 }
 
 static bool takes_place(struct pass *p, const struct slot *s)

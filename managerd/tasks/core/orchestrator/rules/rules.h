@@ -107,6 +107,8 @@ bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t
 int64_t deadline_of(const struct pass *p, const Skep__UpdateConfig *config);
 /* Tells whether t should have run by now; else the service is looked at again at that time. */
 bool deadline_missed(struct pass *p, const Skep__UpdateConfig *config, const Skep__Task *t);
+/* Works like deadline_missed() for the successor in a move, which needs no update. */
+bool deadline_missed_by_move(struct pass *p, const Skep__Task *t);
 
 /* ---- revision.c ---- */
 
