@@ -37,13 +37,15 @@ static Skep__TaskCause cause_after(const struct pass *p, const Skep__Task *faile
 static void replace(struct pass *p, struct slot *s, const Skep__Task *failed)
 {
     uint64_t version = revision_after(p, failed);
+    /* A rollback may take the slot, and its version has not failed there. */
+    bool anew = version == p->service->meta->spec_version && !service_task_same_body(p, failed);
     bool own = task_ended_itself(failed);
     struct task_plan plan = {
         .cause = cause_after(p, failed, version),
         .replaces = failed,
         .desired = SKEP__TASK_STATE__TASK_READY,
         .restarts = restart_total(failed, version) + (own && !restart_is_excused(p, s, failed)),
-        .failures = backoff_failures(p, failed),
+        .failures = anew ? 0 : backoff_failures(p, failed),
     };
     bool alone = s->unreachable == NULL && (s->stale_count == 0 || !settings_hold_back(p));
 
