@@ -3,6 +3,7 @@
  * by the leader's revisions. */
 #include "common/assert.h"
 #include "common/model/service.h"
+#include "common/model/task.h"
 #include "managerd/store/secret_versions.h"
 #include "test/sim/mix/life.h"
 
@@ -124,7 +125,8 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
 /* ---- tasks ---- */
 
 /* Tells whether the new task t directly follows o: o is given up in the same transaction, or is
- * the last that ran in a slot that has been empty since. */
+ * the last that ran in a slot that has been empty since. A failed task also starts again when its
+ * dependency is then missed (docs/reference/services.md, "After a drain, a reboot, ..."). */
 static bool succeeds(const struct life *l, const struct member *m, const Skep__Task *t,
                      const Skep__Task *o)
 {
@@ -137,7 +139,7 @@ static bool succeeds(const struct life *l, const struct member *m, const Skep__T
             x->desired_state < TASK(REMOVE))
             return false;
     }
-    return o->running_at != 0;
+    return o->running_at != 0 || (t->resumes && task_failed(o) && t->attempt == o->attempt + 1);
 }
 
 static bool lacks_secret(const struct life *l, const struct version *v)

@@ -59,7 +59,8 @@ uint64_t revision_for_empty(struct pass *p, const struct slot *s)
     for (size_t i = s->task_count; i-- > 0;) {
         const Skep__Task *t = s->tasks[i];
 
-        if (t->running_at != 0 && t->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
+        if ((t->running_at != 0 || t == s->excused) &&
+            t->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
             return t->spec_version > proven ? revision_after(p, t) : proven;
     }
     return proven;
