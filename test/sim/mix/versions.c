@@ -75,9 +75,10 @@ static void note_outcome(struct member *m, const Skep__Service *from, const Skep
     struct version *was = version_of(m, from->spec), *v = version_of(m, to->spec);
 
     if (v != was) {
+        /* A rollback is its update, but undoing a rotation is none of its image. That stays
+         * failed, unless the operator has sent it again. */
+        v->failed &= was->failed && v->release == was->release && !has_proven(m, v->release);
         was->failed = !was->proven;
-        /* A rollback is its update, but undoing a rotation is none of its image. */
-        v->failed &= v->release == was->release && !has_proven(m, v->release);
         /* All replicas return to the secret that is current again, without a promotion. */
         if (v->release == was->release && has_proven(m, v->release))
             v->canaries = 0;
