@@ -68,6 +68,9 @@ bool release_sum_up(const struct release_look *l);
 
 /* ---- take_back.c ---- */
 
+/* Gives a spec the current version of each secret or config whose rotation has been undone since
+ * that version of the store. Returns whether the spec has changed. */
+bool release_follow_undone(const struct store *s, uint64_t since, Skep__ServiceSpec *spec);
 /* Pauses the update of a service that stays, so that its history and the problems show the failure.
  */
 void release_pause(const struct release_look *l, const struct release_member *m, const char *why,

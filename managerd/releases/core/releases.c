@@ -195,6 +195,33 @@ static bool is_retreat(const struct store *s, const Skep__HistoryEntry *entry)
     return true;
 }
 
+/* Tells whether a revision only undoes a rotation. The history calls that an update if the service
+ * shows no rollback, as a job does not. */
+static bool undoes_rotation(const struct release_look *l, const Skep__HistoryEntry *before,
+                            const Skep__HistoryEntry *entry)
+{
+    const struct store *s = l->env->store;
+    bool any = false;
+
+    for (size_t i = 0; i < entry->n_members && before->n_members == entry->n_members; i++) {
+        const Skep__HistoryMember *was = before->members[i], *m = entry->members[i];
+        const Skep__Revision *from = store_revision(s, was->service_id, was->spec_version),
+                             *to = store_revision(s, m->service_id, m->spec_version);
+
+        if (!m->changed)
+            continue;
+        if (from == NULL || to == NULL)
+            return false;
+        Skep__ServiceSpec *spec =
+            (Skep__ServiceSpec *)message_clone_arena(l->arena, &from->spec->base);
+
+        any = release_follow_undone(s, was->spec_version, spec);
+        if (!any || !revisions_same_spec(spec, to->spec))
+            return false;
+    }
+    return any;
+}
+
 /* Begins a release, unless the revision changes nothing that visitors could notice. */
 static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_t started_at)
 {
@@ -241,7 +268,8 @@ static void follow_history(struct release_look *l, uint64_t seen_number)
         const Skep__HistoryEntry *entry = h->entries[i];
 
         if ((entry->number <= seen_number && entry != last_entry(h)) || entry->scaling ||
-            entry->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)
+            entry->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK ||
+            undoes_rotation(l, h->entries[i - 1], entry))
             continue;
         if (is_retreat(l->env->store, entry)) {
             if (is_watched(l->release))

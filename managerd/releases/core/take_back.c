@@ -13,6 +13,7 @@
 #include "managerd/model/way_back.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/requests/core/rollback.h"
+#include "managerd/store/secret_versions.h"
 
 enum { NOTES_MAX = 50 };
 
@@ -127,6 +128,24 @@ static void skip_unproven(const struct release_look *l, const Skep__Service *now
                 then->annotations->name));
 }
 
+bool release_follow_undone(const struct store *s, uint64_t since, Skep__ServiceSpec *spec)
+{
+    bool changed = false;
+
+    for (size_t i = 0; i < file_use_count(spec); i++) {
+        const struct file_use use = file_use_at(spec, i);
+        const ProtobufCMessage *own = store_get(s, use.kind, *use.id),
+                               *named = file_find(s, use.kind, *use.name);
+
+        if (own != NULL && named != NULL && object_meta(named)->version > since &&
+            file_version(named)->number < file_version(own)->number) {
+            *use.id = (char *)object_id(named);
+            changed = true;
+        }
+    }
+    return changed;
+}
+
 static bool returns(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then)
 {
     const struct way *way = ctx;
@@ -140,6 +159,7 @@ static bool returns(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then
     if (now != NULL && then != NULL) {
         skip_unproven(l, now, then);
         keep_safeguards(now->spec, then);
+        (void)release_follow_undone(l->env->store, l->release->since_version, then);
     }
     if (then != NULL && then->https != NULL)
         keep_guards(l, now, then);

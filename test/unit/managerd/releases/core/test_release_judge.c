@@ -5,7 +5,9 @@
 #include "managerd/model/protected.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/store/revisions.h"
+#include "managerd/store/secret_versions.h"
 #include "test/lib/disks_rig.h"
+#include "test/sim/cluster_files.h"
 
 #define FIRST " update.order=ORDER_START_FIRST rollback.order=ORDER_START_FIRST"
 #define WEB "https.routes[0]=a.test:80 replicated.replicas=2" FIRST
@@ -514,4 +516,53 @@ TEST(a_paused_release_that_is_sent_again_is_judged_again)
     noise_percent = 0;
     send("web", "web:2", web);
     ends_as(RELEASE(PASSED), "");
+}
+
+#define KEY " task.container.secrets[0].secret_name=key"
+
+static void put_key(const char *data)
+{
+    ck_assert_msg(world_secret_put(w, "key", data, "") == 0, "%s", w->e.message);
+}
+
+/* Leaves a rotation open, at the canary of a service outside the project, after its verdict. */
+static void rotate_up_to_canary(void)
+{
+    put_key("old");
+    send("report", "exit-1:1", "replicated_job.max_concurrent=1 schedule.expression=@yearly" KEY);
+    ck_assert_int_eq(
+        world_service_create(
+            w, spec_service(&arena, "other", "replicated.replicas=2 update.canary=1" KEY)),
+        0);
+    ends_as(RELEASE(PASSED), "");
+    put_key("new");
+    ends_as(RELEASE(PASSED), "");
+}
+
+static bool report_has_current_key(void)
+{
+    return file_is_used(world_service(w, "report")->spec,
+                        object_id(file_current(w->store, SKEP__KIND__KIND_SECRET, "key")));
+}
+
+TEST(an_undone_rotation_is_no_release)
+{
+    rotate_up_to_canary();
+    const uint64_t number = release()->number;
+
+    ck_assert_int_eq(world_service_update(w, "other", NULL), 0);
+    visit(2);
+    ck_assert_uint_gt(protected_project(w->store, "shop")->seen_number, number);
+    ck_assert_uint_eq(release()->number, number);
+}
+
+TEST(a_take_back_does_not_repeat_an_undone_rotation)
+{
+    rotate_up_to_canary();
+    send("web", "bad:2", WEB);
+    visit(1);
+    ck_assert_int_eq(world_service_update(w, "other", NULL), 0);
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    has_image("web", "web:1");
+    ck_assert(report_has_current_key());
 }
