@@ -5,6 +5,8 @@
 
 #include "common/assert.h"
 #include "common/hash.h"
+#include "common/model/reason.h"
+#include "common/model/service.h"
 #include "managerd/store/levels.h"
 #include "test/lib/spec_text.h"
 
@@ -36,17 +38,29 @@ void cluster_history_join(Skep__ServiceSpec *spec, struct arena *a)
                  "annotations.labels[0].value=" STACK);
 }
 
-void cluster_history_event(struct history_model *m, const struct store_event *ev)
-{
-    m->due |= ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_REVISION;
-}
-
 /* The digest of several specs is the sum of theirs. */
 static uint64_t digest_of(const Skep__ServiceSpec *spec)
 {
     CLEANUP_FREE uint8_t *packed = xmalloc(skep__service_spec__get_packed_size(spec) + 1);
 
     return hash_bytes(packed, skep__service_spec__pack(spec, packed), 0);
+}
+
+void cluster_history_event(struct history_model *m, const struct store_event *ev)
+{
+    const Skep__Service *from = (const Skep__Service *)ev->before,
+                        *to = (const Skep__Service *)ev->after;
+
+    /* A paused release that is sent again gets a revision (docs/reference/updates.md). */
+    if (ev->kind == SKEP__KIND__KIND_SERVICE && from != NULL && to != NULL &&
+        service_is_paused(from) && update_reason(from->update_status) == REASON(RELEASE_FAILED) &&
+        from->meta->spec_version != to->meta->spec_version &&
+        digest_of(from->spec) == digest_of(to->spec)) {
+        m->stack.repeats = true;
+        for (size_t i = 0; i < HISTORY_MODEL_SERVICES_MAX; i++)
+            m->services[i].track.repeats |= strcmp(m->services[i].id.s, to->id) == 0;
+    }
+    m->due |= ev->kind == SKEP__KIND__KIND_SERVICE || ev->kind == SKEP__KIND__KIND_REVISION;
 }
 
 static void add_digest(struct history_digest *d, const Skep__Service *service)
@@ -78,14 +92,15 @@ static void note(struct history_track *t, struct history_digest now, bool joined
     struct history_digest *release =
         &t->releases[(t->release_count + REVISIONS_KEPT - 1) % REVISIONS_KEPT];
 
-    if (before.whole == now.whole)
+    if (before.whole == now.whole && !t->repeats)
         return;
+    t->repeats = false;
     t->number += !joined;
     now.number = t->number;
     t->recent[t->number % REVISIONS_KEPT] = now;
     if (release->number == now.number)
         *release = now;
-    else if (!scales || before.unscaled != now.unscaled)
+    else if (!scales || before.unscaled != now.unscaled || before.whole == now.whole)
         t->releases[t->release_count++ % REVISIONS_KEPT] = now;
 }
 
@@ -113,8 +128,9 @@ static int follow(struct history_track *t, const struct store *s, const Skep__Hi
                    : err_set(e, ERR_INTERNAL, "H1: a history is lost or left");
     }
     const Skep__HistoryEntry *last = h->entries[h->n_entries - 1];
-    bool joined = h->stack[0] != '\0' && last->number == t->number &&
-                  last->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK;
+    bool joined =
+        h->stack[0] != '\0' && last->number == t->number &&
+        (last->batch != 0 || last->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK);
 
     size_t at = 0;
 

@@ -263,7 +263,6 @@ void mix_releases_try(struct life *l)
         mix_await_convergence(l); /* that verdict must have been on an earlier release */
     (void)world_service_run(&l->world, l->members[REPORT].name, true); /* it may not exist */
     l->releases.in_trials = true;
-    l->checks_history = false; /* its model expects a revision for each call */
     for (int i = 0; i < TRIALS && !l->has_accident && !life_is_broken(l); i++) {
         struct trial t = { 0 };
 
