@@ -207,6 +207,29 @@ static bool has_only_copy(const struct life *l, unsigned host)
     return false;
 }
 
+/* Counts the service's tasks that are up on these hosts. */
+static unsigned count_up(const struct life *l, const struct member *m, uint64_t hosts)
+{
+    struct store_iter it;
+    unsigned count = 0;
+
+    for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it))
+        count += is_up(t) && (hosts & FLAG(host_of(t))) != 0;
+    return count;
+}
+
+/* A single replica without a port or route must not run twice, so it goes on serving under a broken
+ * engine or disk (docs/reference/unfit-hosts.md, "The verdict"). */
+static bool serves_on(const struct life *l, const struct member *m, unsigned host)
+{
+    const Skep__Service *s = life_service(l, m);
+    const Skep__HostCheck__Kind kind = l->unfit.hosts[host].fault;
+
+    return (kind == HOST_CHECK(ENGINE) || kind == HOST_CHECK(DISK)) && s != NULL &&
+           is_replicated(s->spec) && s->spec->replicated->replicas == 1 &&
+           !service_joins_ingress(s->spec) && count_up(l, m, FLAG(host)) > 0;
+}
+
 /* No member of a cycle of affinities can go first. A replacement waits for its dependency. */
 static bool is_tied(const struct life *l, const struct member *m, unsigned host)
 {
@@ -217,7 +240,8 @@ static bool is_tied(const struct life *l, const struct member *m, unsigned host)
 
         if ((awaited & FLAG(o->role)) == 0)
             continue;
-        if (mix_is_in_cycle(o) || (o->has_volume && has_only_copy(l, host)))
+        if (mix_is_in_cycle(o) || (o->has_volume && has_only_copy(l, host)) ||
+            (o != m && serves_on(l, o, host)))
             return true;
         awaited |= o->follows != NULL ? FLAG(o->follows->role) : 0;
         awaited |= o->needs != NULL && l->unfit.hosts[host].fault == HOST_CHECK(ENGINE)
@@ -225,17 +249,6 @@ static bool is_tied(const struct life *l, const struct member *m, unsigned host)
                        : 0;
     }
     return false;
-}
-
-/* Counts the service's tasks that are up on these hosts. */
-static unsigned count_up(const struct life *l, const struct member *m, uint64_t hosts)
-{
-    struct store_iter it;
-    unsigned count = 0;
-
-    for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it))
-        count += is_up(t) && (hosts & FLAG(host_of(t))) != 0;
-    return count;
 }
 
 static void check_served(struct life *l, unsigned host, Skep__HostCheck__Kind kind)
@@ -259,8 +272,7 @@ static void check_served(struct life *l, unsigned host, Skep__HostCheck__Kind ki
         if (s == NULL || !is_replicated(s->spec) || m->role == MIGRATE ||
             (stays && kind == HOST_CHECK(ENGINE)))
             continue;
-        /* A single replica that must not run twice may go on serving there. */
-        const bool alone = !cut && s->spec->replicated->replicas == 1;
+        const bool alone = serves_on(l, m, host);
 
         if (count_up(l, m, stops_tasks(kind) && !stays && !alone ? ~FLAG(host) : UINT64_MAX) <
             s->spec->replicated->replicas)
