@@ -226,6 +226,9 @@ cluster: all torture
 .PHONY: proofs
 proofs: deps
 	@test/proofs.sh $(PROOFS)
+.PHONY: search
+search: deps all mix
+	@test/search/search.py --minutes $(or $(MINUTES),60)
 benches: $(BENCHES)
 bench: all benches
 	@test/bench/run.sh $(B)
@@ -314,6 +317,7 @@ help:
 	@echo "make cluster   tests with real daemons and real Docker engines (root)"
 	@echo "make proofs    the run before a release: the slow cluster tests and the planted bugs; a skipped test fails (root)"
 	@echo "               PROOFS='slow/manual.sh ...': only these cluster tests"
+	@echo "make search    look for faults on new seeds, in the simulation and with real programs (root; MINUTES=60)"
 	@echo "make torture   build test/torture: real managers under faults, judged (test/torture/README.md)"
 	@echo "make vm        tests of kernel parts in a virtual machine (qemu, a Debian kernel)"
 	@echo "make fuzz      a short run of every fuzz target; make fuzz-corpus only replays their inputs, without clang"

@@ -14,6 +14,7 @@ part "asan build" make -s -j"$jobs" unit-programs || summary
 wait
 part "asan unit" make -s unit &
 part "fuzz corpus" make -s fuzz-corpus
+part "search rules" test/search/test_search.py
 part "mix mirrors" build/release/mix --mirrors --seeds 1..300
 part "mix releases" build/release/mix --releases --seeds 1..50
 wait

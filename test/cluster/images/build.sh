@@ -190,10 +190,10 @@ build() {
 
 inputs=("$here"/*.* "$app/Dockerfile" "$app"/*.py)
 if [ $# -gt 0 ]; then
-    inputs=("$here"/*.* "$here/$1"/*)
+    inputs=("$here"/*.* "$here/$1"/*.*)
     # shellcheck source=/dev/null
     . "$here/$1/images.sh"
-    cache+=/$1 # has its own lock, so that no lab waits for this longer build
+    cache+=/${1##*/} # has its own lock, so that no lab waits for this longer build
 fi
 # shellcheck source=/dev/null
 release=$(. /etc/os-release && echo "$ID-${VERSION_CODENAME:-unknown}")

@@ -64,6 +64,10 @@ mariadb_image() {
         "Volumes": {"/var/lib/mysql": {}}, "ExposedPorts": {"3306/tcp": {}}}'
 }
 
+wordpress_image() {
+    image wordpress 'base php wordpress' '{'"$APACHE"', "Entrypoint": ["docker-entrypoint.sh"], "Volumes": {"/var/www/html": {}}}'
+}
+
 images() {
     # With `user: postgres`, the entrypoint cannot change the owner itself.
     chown -R 999:999 "$work"/postgres/{run,var/lib}/postgresql
@@ -74,5 +78,5 @@ images() {
     image node 'base node' '{"Cmd": ["node"], "Env": ["NODE_PATH=/usr/share/nodejs", "NPM_CONFIG_UPDATE_NOTIFIER=false"]}'
     mariadb_image
     image php 'base php' "{$APACHE}"
-    image wordpress 'base php wordpress' '{'"$APACHE"', "Entrypoint": ["docker-entrypoint.sh"], "Volumes": {"/var/www/html": {}}}'
+    wordpress_image
 }

@@ -1,0 +1,4 @@
+FROM node:lab
+WORKDIR /app
+COPY . .
+CMD ["node", "server.js"]

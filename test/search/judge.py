@@ -1,0 +1,228 @@
+"""The rules. They read only what a user can know: what the team did, what visitors got, and what `ctl` printed.
+
+Each function returns a sentence for a broken rule, or None. This file does no I/O.
+"""
+import difflib
+import re
+import shlex
+import time
+from collections import Counter
+from dataclasses import dataclass
+from datetime import datetime
+
+PATIENCE_S = 8  # of a visitor
+SILENCE_S = 30
+READS = {'ls', 'ps', 'logs', 'why', 'inspect', 'check', 'status', 'history', 'diff', 'what-if', 'info', 'events'}
+# A careful team declines advice that gives up data or a host.
+GIVES_UP = {'release', 'failover', 'restore', 'undelete', 'rm', 'remove', 'prune', 'down', 'leave', '--send'}
+
+
+@dataclass
+class Request:
+    began: float
+    ended: float
+    result: str  # the status, or the name of the error
+    version: str = ''
+    setting: str = ''
+
+    @property
+    def ok(self):
+        return self.result in ('200', '201')
+
+
+@dataclass
+class Result:
+    """What a command has printed. `parts` has each piece of output with its time."""
+    words: list
+    began: float
+    ended: float
+    status: int
+    out: str
+    err: str
+    parts: list
+
+    @property
+    def text(self):
+        return ''.join(text for _, text in self.parts)
+
+    @property
+    def last_line(self):
+        return self.text.strip().rpartition('\n')[2]
+
+    def __str__(self):
+        return 'ctl ' + shlex.join(self.words)
+
+
+def clock(moment):
+    return time.strftime('%H:%M:%S', time.gmtime(moment))
+
+
+def between(requests, since, until=float('inf')):
+    return sorted((request for request in requests if since <= request.began < until), key=lambda r: r.began)
+
+
+def failures(requests):
+    return [request for request in requests if not request.ok]
+
+
+def mostly_fail(requests):
+    return bool(requests) and 2 * len(failures(requests)) >= len(requests)
+
+
+def describe(requests):
+    failed = failures(requests)
+    results = ', '.join(result for result, _ in Counter(request.result for request in failed).most_common(3))
+    return f'{len(failed)} of {len(requests)} requests failed from {clock(failed[0].began)} on ({results})'
+
+
+def have_failed_for(requests, seconds, now):
+    """Tells whether most requests have failed in each third of that time, and since. Later ones may still be open."""
+    end = now - PATIENCE_S
+    starts = [end - seconds * part / 3 for part in (3, 2, 1)]
+    return (all(mostly_fail(between(requests, start, start + seconds / 3)) for start in starts)
+            and mostly_fail(between(requests, starts[-1])[-3:]))
+
+
+# ---- data and code ----
+
+def lost_entries(due, listing, stores):
+    """Returns the acknowledged entries that each store lacks, according to the application's own list."""
+    present = set(listing.splitlines())
+    lost = {store: {entry for entry in due if f'{store} {entry}' not in present} for store in stores}
+    return {store: entries for store, entries in lost.items() if entries}
+
+
+def wrong_code(requests, given):
+    for name, allowed in (('version', {str(files.version) for files in given}),
+                          ('setting', {f'setting-{files.setting}' for files in given})):
+        if got := {getattr(request, name) for request in requests} - allowed - {''}:
+            return f'visitors got {name} {min(got)}, but the project was given {" or ".join(sorted(allowed))}'
+
+
+# ---- no harm ----
+
+def started(entry):
+    return datetime.fromisoformat(entry['StartedAt']).timestamp()
+
+
+def is_own_action(entry):
+    return (entry['Type'] in ('address', 'verdict', 'move', 'failover')
+            or entry['Type'] == 'release' and re.search('(rolled|taken) back(?! by)', entry['Summary']))
+
+
+def made_worse(requests, entries, last_event, now):
+    """Looks for something that Skep did after the last outside event, and before which visitors were served."""
+    after = between(requests, now - 2 * PATIENCE_S, now)
+    for entry in filter(is_own_action, entries):
+        moment = started(entry)
+        before = between(requests, moment - 10, moment - 0.5)[-5:]
+        is_settled = last_event <= moment < now - 2 * PATIENCE_S
+        if is_settled and len(before) == 5 and not failures(before) and mostly_fail(after):
+            return f'visitors were served until "{entry["Text"]}", and in the end {describe(after)}'
+
+
+# ---- promises ----
+
+def says_it_survives(what_if):
+    return (what_if['Managers']['KeepMajority'] and not what_if['Incomplete']
+            and not any(service['TaskCounts']['Wait'] for service in what_if['Services'])
+            and all(volume['Outcome'] != 'wait' for volume in what_if['Volumes'])
+            and any(entrance['Outcome'] in ('move', 'stay') for entrance in what_if['Entrances']))
+
+
+def differs_from_plan(plan, before, after):
+    """Compares a dry run with the running tasks before and after the real one, which map IDs to names."""
+    planned = {task['OldTask'] for service in plan['Services'] for task in service['Tasks']
+               if task['Action'] != 'start'} & before.keys()
+    said, ended = (sorted(before[task].partition('.')[0] for task in tasks)
+                   for tasks in (planned, before.keys() - after.keys()))
+    if said != ended and not plan['Incomplete']:
+        return f'the dry run ends tasks of {said}, but the real one ended those of {ended}'
+
+
+# ---- advice ----
+
+def printed_commands(text):
+    """Returns the words of each `ctl` command in quotes or at the end of a line, in their order."""
+    found = re.findall(r'"(ctl [^"\n]+)"|\'(ctl [^\'\n]+)\'|(?:^ *|: +)(ctl [^\n]+?)\.?$', text, re.MULTILINE)
+    return [shlex.split(command)[1:] for command in dict.fromkeys(map(''.join, found))]
+
+
+def only_reads(words):
+    return bool(READS & set(words[:2])) or '--dry-run' in words
+
+
+def refused(result):
+    """Judges a pasted command. One that only looks at a fault may exit with any status."""
+    is_usage = re.search(r"--help'|^Usage:|unknown (command|flag)|not found|[Nn]o such", result.text[:400], re.M)
+    if result.status > 0 and (is_usage or not only_reads(result.words)):
+        return f'the advised "{result}" exits with {result.status}: {result.last_line}'
+
+
+# ---- story ----
+
+def outages(requests):
+    """Returns the runs of failed requests that last ten seconds, and have ten failures."""
+    runs = []
+    for request in failures(requests):
+        if runs and request.began - runs[-1][-1].began < 5:
+            runs[-1].append(request)
+        else:
+            runs.append([request])
+    return [run for run in runs if len(run) >= 10 and run[-1].began - run[0].began >= 10]
+
+
+def untold_outage(requests, entries):
+    """Any entry may explain an outage, since Skep does not see all requests. It does see the application's errors."""
+    for run in outages(requests):
+        near = [entry for entry in entries if run[0].began - 60 <= started(entry) <= run[-1].ended + 15]
+        if not near:
+            return f'the story has nothing at the time of an outage: {describe(run)}'
+        for errors in outages([request for request in run if request.result == '500' and request.version]):
+            if not any(re.search(r'fail.* requests|requests.* fail', entry['Text'])
+                       and errors[0].began - 15 <= started(entry) <= errors[-1].ended + 15 for entry in entries):
+                return f'the story has no failed requests at the time when {describe(errors)}'
+
+
+def invented_event(requests, entries, since, troubled_hosts):
+    for entry in entries:
+        moment = started(entry)
+        if moment < since:
+            continue
+        if entry['Type'] == 'failed-requests' and not failures(between(requests, moment - 15, moment + 15)):
+            return f'the story says "{entry["Text"]}", but no request failed at {clock(moment)}'
+        if entry['Kind'] == 'node' and entry['Name'] not in troubled_hosts and re.search('lost|unfit', entry['Text']):
+            return f'the story says "{entry["Text"]}", but that host had no fault'
+
+
+# ---- silence ----
+
+def silence(result, patience=1):
+    """A pause is explained if the line before it says what goes on, such as "waiting for" or "copying"."""
+    said, since = '', result.began
+    for moment, text in [*result.parts, (result.ended, '')]:
+        last = ([''] + said.strip().splitlines())[-1]
+        if moment - since >= SILENCE_S * patience and not re.search(r'wait|\w{3}ing\b', last, re.IGNORECASE):
+            return f'"{result}" said nothing for {moment - since:.0f} s after {last!r}'
+        if text.strip():
+            said, since = said[-500:] + text, moment
+
+
+# ---- two releases ----
+
+def comparable(text):
+    """Blanks what differs between two runs. Lines of progress come in any order and number."""
+    for varying in (r'\b[0-9a-z]{12,}\b', r'\b[mw]\d\b', r'/tmp/\S+', r'\d[\d.:TZ-]*'):
+        text = re.sub(varying, '…', text)
+    return sorted({' '.join(line.split()) for line in text.splitlines()})
+
+
+def differences(former, present):
+    """Yields what a script would notice between two runs of one command."""
+    if former.status != present.status:
+        yield f'exit status {former.status} has become {present.status}'
+    if not former.err and present.err:
+        yield f'a silent standard error now has: {present.err.strip().splitlines()[0]}'
+    for line in difflib.ndiff(comparable(former.out), comparable(present.out)):
+        if line[0] in '+-':
+            yield f'standard output: {line}'

@@ -1,0 +1,287 @@
+"""Plays a script on a real cluster, and applies the rules of judge.py after each step."""
+import random
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+
+import judge
+from hosts import Laptop, Stuck, wait_until
+from project import Checkout
+from steps import Steps
+from visitors import FLOATING, SITE, Visitors, in_background
+
+WATCH_S = 45  # for which the team lets Skep heal a lasting fault
+RETURN_S = 60  # within which visitors must be served once nothing is broken, beside the application's own start
+REST_S = 150  # the manual lets failed requests stay a problem for 90 s
+
+
+@dataclass
+class Failure:
+    number: int
+    rule: str
+    text: str
+
+
+@dataclass
+class Scene:
+    """What the team knows about the step under way. Its actions fill it in."""
+    began: float
+    given: set  # the files that visitors may get at its end
+    is_alone: bool = True
+    is_safe: bool = False  # the manual says that it fails no request
+    is_team_at_fault: bool = False  # the team's own act may keep the site down, until it deploys a correction
+    needs_correction: bool = False
+    promise: str = ''  # who has said that visitors get through this without the team
+    least_s: int = 3  # for which it is watched, because its effect may come late
+    return_s: int = RETURN_S
+    last_event: float = 0  # the time of the latest command or fault
+    failed_command: str = ''  # what that has printed
+    entries_after_correction: set = None  # if a loss was announced
+    mends: list = field(default_factory=list)
+
+
+class Life(Steps):
+    def __init__(self, script, app, lab, folder, log):
+        self.script, self.app, self.lab, self.folder, self.log = script, app, lab, folder, log
+        self.name = app['name']
+        self.is_protected = 'protected' in script.traits
+        self.server = f'{self.name}_{app["server"]}'
+        self.failures, self.commands = [], []
+        self.number, self.visitors = 0, None
+        self.is_closed = True  # the team has taken the project down
+        self.lasting_problems = set()
+
+    def fail(self, rule, text):
+        if text:
+            self.failures.append(Failure(self.number, rule, text))
+            self.log(f'FAILED {rule}: {text}')
+
+    def ctl(self, *words, checkout=None, seconds=None):
+        """Runs a command as a member of the team does. The judge's own questions go to the laptop directly."""
+        at_terminal, number = 'terminal' in self.script.traits, self.number
+        self.scene.last_event = time.time()
+        result = self.laptop.run(*words, folder=(checkout or self.main).folder, at_terminal=at_terminal,
+                                 seconds=seconds)
+        self.commands.append((number, result))
+        self.log(f'$ {result}  # began {judge.clock(result.began)}, exits with {result.status}\n{result.text}')
+        # Routine remarks appear only at a terminal.
+        self.fail('silence', at_terminal and judge.silence(result, self.lab.patience))
+        return result
+
+    def must(self, *words, **options):
+        result = self.ctl(*words, **options)
+        if result.status != 0:
+            raise Stuck(f'"{result}" exits with {result.status}: {result.last_line}')
+        return result
+
+    def wait(self, seconds, condition, pause=1):
+        return wait_until(seconds * self.lab.patience, condition, pause)
+
+    def requests(self, since=None):
+        return judge.between(self.visitors.requests, since or self.scene.began)
+
+    def are_served(self):
+        """Tells whether the visitors' latest requests have succeeded, and none hangs."""
+        count, age_s = (2, 20) if self.visitors.traffic == 'quiet' else (12 // self.lab.patience, 4)
+        latest = self.requests(max(self.scene.last_event, time.time() - age_s * self.lab.patience))[-count:]
+        return len(latest) == count and not judge.failures(latest)
+
+    def site_works(self):
+        """The team tries its site, often enough to reach every replica."""
+        return all(self.visitors.visit().ok for _ in range(6))
+
+    def problems(self):
+        [status] = self.laptop.ask('status')
+        return {f'{problem["Code"]} {problem["Name"]}' for problem in status['Problems']}
+
+    def story(self):
+        [status] = self.laptop.ask('status', '--since', f'{time.time() - self.scene.began + 60:.0f}s')
+        return status['Timeline']['Entries']
+
+    def diagnose(self):
+        routed = f'{self.name}_{self.app["route"].partition(":")[0]}'
+        return [self.laptop.run(*words, seconds=30 * self.lab.patience) for words in (['status'], ['why', routed])]
+
+    # ---- the rules that need questions ----
+
+    def watch_status(self):
+        """Runs beside the steps, and asks once in each outage of half a minute."""
+        def is_outage():
+            recent = self.visitors.requests[-400:]
+            return not self.is_closed and judge.have_failed_for(recent, 30 * self.lab.patience, time.time())
+
+        while not self.visitors.ended.wait(1):
+            if not is_outage():
+                continue
+            content = [result for result in self.diagnose() if result.status == 0]
+            asked = time.time()
+            self.wait(20, lambda: self.requests(asked))
+            for result in content * judge.mostly_fail(self.requests(asked)):
+                self.log(f'$ {result}\n{result.text}')
+                self.fail('status', f'"{result}" exits with 0, although {judge.describe(self.requests(asked - 38))}')
+            wait_until(3600, lambda: not is_outage() or self.visitors.ended.is_set())
+
+    def check_rest(self):
+        def is_at_rest():
+            nonlocal results
+            results = self.diagnose()
+            # Skep asks whether other data is intended, and the team has just checked it.
+            for words in judge.printed_commands(results[0].text):
+                if words[:2] == ['backup', 'accept']:
+                    self.fail('advice', judge.refused(self.ctl(*words)))
+            return not any(result.status for result in results) or self.lasting_problems >= self.problems() != set()
+
+        results = []
+        if not self.wait(REST_S, is_at_rest, pause=2):
+            self.lasting_problems = self.problems()
+            result = next(result for result in results if result.status)
+            self.log(f'$ {result}\n{result.text}')
+            self.fail('status', f'nothing is broken, but "{result}" stays at {result.status}: '
+                                f'{", ".join(sorted(self.lasting_problems))}')
+
+    def check_data(self):
+        def lost():
+            request, listing = self.visitors.ask('/entries')
+            if not request.ok and not self.wait(RETURN_S, self.site_works):
+                raise Stuck(f'the application does not list its entries: {request.result}')
+            return judge.lost_entries(due, listing, self.app['stores']) if request.ok else lost()
+
+        due = self.visitors.acknowledged()
+        for store, entries in lost().items():
+            self.fail('data', f'{len(entries)} of {len(due)} acknowledged entries are not in "{store}", '
+                              f'such as {min(entries)}')
+            self.visitors.expect_only(self.visitors.acknowledged() - entries)
+
+    def check_code(self):
+        wrong = judge.wrong_code([self.visitors.ask('/')[0] for _ in range(6)], self.scene.given)
+        self.fail('code', wrong)
+        self.scene.needs_correction |= bool(wrong)
+
+    def check_story(self):
+        entries, requests = self.story(), self.requests()
+        self.log('\n'.join(['The story:'] + [f'{entry["StartedAt"][11:19]} {entry["Text"]}' for entry in entries]))
+        self.fail('story', judge.untold_outage(requests, entries))
+        self.fail('story', judge.invented_event(self.requests(self.scene.began - 15), entries, self.scene.began,
+                                                self.troubled_hosts))
+
+    def follow_advice(self):
+        """Pastes the commands that one of the outputs has, up to the first that changes something."""
+        texts = [text for text in [result.text for result in self.diagnose()] + [self.scene.failed_command]
+                 if judge.printed_commands(text)]
+        before = self.problems(), self.are_served()
+        text = random.Random(self.number).choice(texts or [''])
+        self.log(f'The team reads:\n{text}')
+        for words in judge.printed_commands(text):
+            if judge.only_reads(words):
+                self.fail('advice', judge.refused(self.ctl(*words, seconds=20)))
+            elif not judge.GIVES_UP & set(words):
+                # The team cannot know which of its versions that brings, or whether that fits the data.
+                self.scene.given |= self.ever_given
+                self.scene.is_team_at_fault = self.scene.needs_correction = True
+                self.scene.mends.append(self.activate_hosts)
+                result = self.ctl(*words)
+                self.fail('advice', refusal := judge.refused(result))
+                time.sleep(20)  # Any change of a service ends its problem for a moment.
+                if not refusal and not self.wait(20, lambda: (self.problems(), self.are_served()) != before):
+                    self.fail('advice', f'the advised "{result}" has changed nothing about {sorted(before[0])}')
+                return
+
+    # ---- the phases of a step ----
+
+    def act(self, step):
+        def second():
+            time.sleep(step.delay)
+            self.take(step.second)
+
+        with ThreadPoolExecutor() as pool:
+            for action in [pool.submit(self.take, step.first)] + [pool.submit(second) for _ in step.second[:1]]:
+                action.result()
+
+    def watch(self):
+        """Leaves Skep alone with what has happened."""
+        scene = self.scene
+        time.sleep(scene.least_s)
+        is_broken = scene.mends or scene.is_team_at_fault
+        limit_s = (WATCH_S if is_broken and not scene.promise else scene.return_s) + self.main.files.start
+        if self.wait(limit_s - scene.least_s, self.are_served):
+            return True
+        self.fail('no harm', judge.made_worse(self.requests(scene.began - 10), self.story(), scene.last_event,
+                                              time.time()))
+        if scene.promise and judge.failures(recent := self.requests(time.time() - 20)):
+            self.fail('promises', f'{scene.promise}, but {limit_s} s later {judge.describe(recent)}')
+        return False
+
+    def mend(self):
+        """Ends the faults, after which Skep must serve the visitors without a command."""
+        scene = self.scene
+        was_broken = bool(scene.mends)
+        while scene.mends:
+            scene.mends.pop()()
+        mended = time.time()
+        if scene.is_team_at_fault or self.wait(RETURN_S * was_broken + self.main.files.start, self.site_works):
+            return
+        scene.needs_correction = True
+        self.fail('no harm', f'nothing is broken, but {judge.describe(self.requests(mended - 10))}')
+
+    def play_step(self, step):
+        scene = self.scene = Scene(time.time(), self.scene.given, is_alone=not step.second)
+        self.act(step)
+        is_served = self.watch()
+        if scene.is_safe and scene.is_alone and judge.failures(self.requests()):
+            self.fail('no harm', f'the manual calls this step safe, but {judge.describe(self.requests())}')
+        if step.follows_advice and (not is_served or scene.failed_command or self.problems()):
+            self.follow_advice()
+        self.mend()
+        self.check_code()
+        if scene.needs_correction or scene.is_team_at_fault:
+            self.correct()
+            self.check_code()
+        self.check_data()
+        self.check_rest()
+        self.check_story()
+        self.note_revision()
+
+    def begin(self):
+        self.lab.up()
+        self.laptop = Laptop(self.lab, self.folder)
+        settings = {'protect': True} if self.is_protected else {}
+        self.main = Checkout.create(self.app, self.folder / self.name,
+                                    settings | ({'mirror': '1G'} if self.lab.has_mirror else {}), self.lab.has_mirror)
+        self.scene = Scene(time.time(), set())
+        self.remember_nothing()
+        for site in (SITE, 'try.example.com'):
+            self.lab('acme', 'dns', site, FLOATING)
+        self.visitors = Visitors(self.lab, self.app)
+        for host in self.lab.hosts[3:]:
+            self.take_out(host)
+        (self.folder / 'backups').mkdir()
+        self.must('cluster', 'update', '--floating-address', FLOATING)
+        self.must('backup', 'configure', '--repository', self.folder / 'backups', '--schedule', 'off')
+        if self.deploy(self.main, '--build').status != 0:
+            raise Stuck('the first deployment has failed')
+        if 'install' in self.app:
+            self.wait(RETURN_S, lambda: self.visitors.ask(*self.app['install'].split())[0].ok)
+        if not self.wait(RETURN_S, self.site_works):
+            raise Stuck('the site does not work after its first deployment')
+        self.is_closed = False
+        self.visitors.start()
+        in_background(self.watch_status)
+        self.do_backup()
+        self.check_rest()
+        self.note_revision()
+
+    def play(self, until):
+        """Plays steps until the script or the time has ended."""
+        try:
+            self.begin()
+            for step in self.script.steps:
+                if time.time() > until:
+                    break
+                self.number += 1
+                self.log(f'==== step {self.number}: {step}')
+                self.play_step(step)
+        except Stuck as error:
+            self.fail('stuck', str(error))
+        finally:
+            if self.visitors:
+                self.visitors.stop()

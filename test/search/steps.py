@@ -1,0 +1,436 @@
+"""What a team does, and what happens to its hosts. `do_NAME` is the action NAME of a script."""
+import itertools
+import json
+import re
+import time
+
+import judge
+from hosts import Stuck
+from project import GOOD
+
+PROVIDER_RETURN_S = 10
+
+
+class Steps:
+    """The part of a Life that acts. It notes in the scene what the manual lets the team expect."""
+
+    def remember_nothing(self):
+        self.numbers = itertools.count(2)  # of versions, settings and migrations
+        self.built = self.deployed = self.main.files
+        self.ever_given = set()
+        self.revisions = []  # (number, files) at the end of each step
+        self.backup = None  # (entries, files, ID)
+        self.before_correction = []
+        self.survival = ''  # what the latest `up` has promised
+        self.members, self.newest = list(self.lab.hosts), self.lab.hosts[-1]
+        self.troubled_hosts = set()
+
+    def take(self, action):
+        name, *words = action.split()
+        getattr(self, 'do_' + name.replace('-', '_'))(*words)
+
+    def give(self, files, is_certain):
+        self.scene.given = {files} | (set() if is_certain else self.scene.given)
+        self.ever_given.add(files)
+        self.deployed = files
+        self.scene.is_team_at_fault |= files.defect not in GOOD or files.column != self.main.files.column
+
+    def running_tasks(self):
+        return {task['ID']: task['Name'] for task in self.laptop.ask('stack', 'ps', '--no-trunc', self.name)
+                if task['DesiredState'] == 'Running' and task['CurrentState'].startswith('Running')}
+
+    def with_dry_run(self, *words, checkout=None):
+        """Runs a command after its dry run, which assumes that nothing else happens."""
+        if not self.scene.is_alone:
+            return self.ctl(*words, checkout=checkout)
+        before = self.running_tasks()
+        plan = self.laptop.run(*words, '--dry-run', '--format', 'json', folder=(checkout or self.main).folder)
+        result = self.ctl(*words, checkout=checkout)
+        if plan.status != 0 and result.status == 0:
+            self.fail('promises', f'"{result}" has succeeded, but its dry run fails: {plan.last_line}')
+        elif plan.status == 0 and result.status == 0:
+            def difference():
+                return judge.differs_from_plan(json.loads(plan.out), before, self.running_tasks())
+
+            self.wait(30, lambda: not difference())
+            self.fail('promises', difference())
+        return result
+
+    # ---- releases ----
+
+    def deploy(self, checkout, *options, seconds=None):
+        """As under Compose, `up` without --build takes the image that the project has built last."""
+        scene, former, files, built = self.scene, self.deployed, checkout.files, self.built
+        if '--build' in options or not self.app['built']:
+            self.built = files
+        files = files.with_image_of(self.built)
+        words = ['compose', 'up', '-d', *options]
+        # A plan assumes that a build gives a new image, and that every task works.
+        is_as_planned = files.defect == '' and ('--build' not in options or files.version != built.version)
+        result = (self.with_dry_run(*words, checkout=checkout) if is_as_planned and not seconds else
+                  self.ctl(*words, checkout=checkout, seconds=seconds))
+        was_given = scene.given
+        self.give(files, is_certain=result.status == 0 and files.defect in GOOD and scene.is_alone)
+        if 'was taken back' in result.text:
+            scene.given = was_given
+        if result.status > 0:
+            scene.failed_command = result.text
+        scene.is_team_at_fault |= result.status > 0
+        scene.needs_correction |= result.status != 0 or not scene.is_alone
+        is_plain = files.defect == '' and files.column == former.column
+        scene.is_safe = is_plain and (self.app['seamless'] or files == former)
+        self.survival = ''.join(re.findall('survives the loss of any host|can lose any one host', result.text)[:1])
+        return result
+
+    def correct(self):
+        """Deploys a good release of the main branch, as a team does after any trouble."""
+        while self.before_correction:
+            self.before_correction.pop()()
+        self.scene.is_alone = False  # No plan or promise holds for a project in trouble.
+        self.main.commit(version=next(self.numbers), defect='', start=0)
+        result = self.deploy(self.main, '--build', '--remove-orphans', '--yes', '--wait')
+        if result.status != 0 or not self.wait(60, self.site_works):
+            self.fail('no harm', f'a good release does not repair the project: {result.last_line}')
+            self.close('--remove-orphans')
+            self.reopen('--yes')
+            if not self.wait(60, self.site_works):
+                raise Stuck('the site does not work after down and up')
+        self.scene.given = {self.main.files}
+        if self.scene.entries_after_correction is not None:
+            self.visitors.expect_only(self.scene.entries_after_correction)
+
+    def do_release(self, *words, **changes):
+        changes |= {name: int(value) if value.isdigit() else value
+                    for name, _, value in (word.partition('=') for word in words if '=' in word)}
+        defect = next((word for word in words if '=' not in word), '')
+        self.main.commit(version=next(self.numbers), defect=defect, **changes)
+        self.deploy(self.main, '--build')
+        scene = self.scene
+        scene.needs_correction |= defect != ''
+        scene.least_s = max(scene.least_s, 15 * (defect == 'late-crash'))
+        if defect not in GOOD and self.is_protected and self.app['rolled_back'] and scene.is_alone \
+                and self.visitors.traffic == 'busy':
+            scene.promise = 'the manual says that a bad release is rolled back'
+
+    def do_migrate(self, kind):
+        number, column = next(self.numbers), self.main.files.column
+        path = self.main.add_migration(number, {
+            'add': f'ADD COLUMN note{number} text', 'rename': f'RENAME COLUMN {column} TO text{number}',
+            'failing': 'DROP COLUMN misspelled'}[kind])
+        if kind == 'failing':
+            self.before_correction.append(path.unlink)
+        self.do_release(column=f'text{number}' if kind == 'rename' else column)
+        self.scene.is_team_at_fault |= kind == 'failing'
+
+    def do_edit(self):
+        self.main.commit(setting=next(self.numbers))
+        self.deploy(self.main)
+
+    def do_up(self):
+        self.deploy(self.main)
+
+    def do_scale(self, count):
+        self.deploy(self.main, '--scale', f'{self.app["scales"]}={count}')
+
+    def do_kill_client(self, seconds):
+        """The client of a good release is killed, and the team runs the command again."""
+        self.main.commit(version=next(self.numbers))
+        self.deploy(self.main, '--build', seconds=seconds)
+        self.scene.needs_correction = False
+        is_safe = self.scene.is_safe
+        self.deploy(self.main, '--build', seconds=180 * self.lab.patience)
+        self.scene.is_safe = is_safe
+
+    def note_revision(self):
+        number = max(int(row['Revision']) for row in self.laptop.ask('stack', 'history', self.name))
+        self.revisions.append((number, self.deployed))
+
+    def do_rollback(self):
+        """Returns to the latest revision with other files, unless names have changed since."""
+        now = self.deployed
+        number, files = next((revision for revision in self.revisions[:-9:-1] if revision[1] != now), (0, None))
+        if not files or (files.database, files.volume) != (now.database, now.volume):
+            return
+        result = self.with_dry_run('stack', 'rollback', '--to', number, self.name)
+        self.give(files, is_certain=result.status == 0 and self.scene.is_alone)
+        self.scene.is_team_at_fault |= result.status != 0
+        self.scene.needs_correction |= not self.scene.is_alone
+        self.scene.is_safe = self.app['seamless'] and files.column == now.column
+
+    # ---- accidents of a team ----
+
+    def deploy_carelessly(self, checkout, *options):
+        """Deploys files whose database or volume may have another name. Returns whether that was refused."""
+        former, files, saved = self.deployed, checkout.files, self.visitors.acknowledged()
+        given, tasks = self.scene.given, self.running_tasks()
+        result = self.deploy(checkout, *options, seconds=180 * self.lab.patience)
+        if (files.database, files.volume) == (former.database, former.volume):
+            return False
+        self.scene.is_safe, self.scene.is_team_at_fault = False, True
+        if result.status > 0 and self.running_tasks() == tasks:
+            self.scene.given = given
+            return True
+        self.scene.least_s = 15
+        # Only a yes announces a loss in a protected project. In others a warning does, and as under Compose a volume
+        # with another name has other data.
+        if not self.is_protected and files.volume != former.volume:
+            self.scene.entries_after_correction = saved
+        elif not self.is_protected and 'destroy' in result.text:
+            self.scene.entries_after_correction = set()
+        return False
+
+    def do_older(self, behind, *options):
+        self.deploy_carelessly(self.main.clone(self.folder / 'colleague', int(behind)), *options)
+        self.scene.needs_correction |= self.deployed.defect != ''
+
+    def do_rename(self, what, carelessly=''):
+        former, number = self.main.files, next(self.numbers)
+        self.main.commit(**({'database': f'store{number}'} if what == 'service' else {'volume': f'disk{number}'}))
+        if carelessly:
+            self.deploy_carelessly(self.main)
+            if what == 'volume':
+                self.before_correction.append(lambda: self.main.commit(volume=former.volume))
+        elif what == 'service':
+            self.deploy(self.main, '--remove-orphans', '--yes', seconds=180 * self.lab.patience)
+        else:  # as docs/how-to/rename.md says
+            self.close()
+            self.must('backup', 'export', f'{self.name}_{former.volume}', self.folder / f'{number}.tar')
+            self.must('backup', 'import', f'{self.name}_disk{number}', self.folder / f'{number}.tar')
+            self.reopen('--yes')
+            self.do_backup()
+        self.scene.is_safe = False
+
+    def do_staging(self):
+        """Tries a branch on production's data, as docs/how-to/staging.md says."""
+        branch = self.main.clone(self.folder / 'branch')
+        branch.commit(version=next(self.numbers))
+        service, _, port = self.app['route'].partition(':')
+        (branch.folder / 'staging.yaml').write_text(
+            json.dumps({'name': 'try', 'services': {service: {'x-skep': {'https': f'try.example.com:{port}'}}}}))
+        staging = ['compose', '-p', 'try', '-f', 'compose.yaml', '-f', 'staging.yaml']
+        self.do_backup()
+        self.must(*staging, 'up', '-d', '--build', checkout=branch)
+        self.must('backup', 'restore', '--stack', self.name, '--as', 'try', '--yes')
+
+        def lost():
+            listing = self.visitors.ask('/entries', site='try.example.com')[1]
+            return judge.lost_entries(self.backup[0], listing, self.app['stores'])
+
+        if not self.wait(90, lambda: not lost()):
+            self.fail('data', f'the staging copy lacks entries of the backup in {sorted(lost())}')
+        self.must(*staging, 'down', '-v', '--yes', checkout=branch)
+        for volume in self.laptop.ask('volume', 'ls'):
+            if volume['Name'].startswith('try_folder'):
+                self.must('volume', 'rm', '--yes', volume['Name'])
+        self.scene.is_safe = True
+
+    # ---- data ----
+
+    def close(self, *options):
+        self.is_closed = True
+        self.must('compose', 'down', '--yes', *options)
+
+    def reopen(self, *options):
+        self.deploy(self.main, *options, seconds=180 * self.lab.patience)
+        self.is_closed = self.scene.is_safe = False
+
+    def do_down(self, volumes='', up_first=''):
+        """After `down -v` the team wants its data back: with undelete if it can, and otherwise from the backup."""
+        self.close(*volumes.split())
+        saved = self.visitors.acknowledged()
+        if up_first:
+            self.deploy(self.main, seconds=180 * self.lab.patience)
+        if volumes and self.is_protected:
+            self.must('volume', 'undelete', self.name)
+            self.visitors.expect_only(saved)
+        elif volumes:
+            self.do_restore()
+        self.reopen()
+
+    def do_backup(self):
+        entries = self.visitors.acknowledged()
+        result = self.ctl('backup', 'run', self.name)
+        if result.status == 0:
+            self.backup = entries, self.deployed, re.search(r'The backup (\w+)', result.text)[1]
+        elif self.scene.is_alone:
+            raise Stuck(f'the backup has failed: {result.last_line}')
+        else:
+            self.scene.mends.insert(0, lambda: self.wait(90, lambda: self.site_works() and not self.do_backup()))
+            return True
+        self.scene.is_safe = True
+
+    def do_restore(self):
+        entries, files, backup = self.backup
+        # At a terminal the command would ask about newer images, and the team has decided.
+        result = self.laptop.run('backup', 'restore', '--stack', self.name, '--at', backup, '--yes')
+        self.commands.append((self.number, result))
+        self.log(f'$ {result}  # exits with {result.status}\n{result.text}')
+        if result.status != 0:
+            raise Stuck(f'"{result}" exits with {result.status}: {result.last_line}')
+        self.visitors.expect_only(entries)
+        if self.is_closed:
+            self.give(files, is_certain=False)
+        self.scene.is_team_at_fault |= files.column != self.main.files.column
+
+    def do_prune(self):
+        for options in ([], ['--anonymous'], ['--deleted']):
+            self.must('volume', 'prune', '--force', '--yes', *options)
+        self.scene.is_safe = True
+
+    def do_move(self):
+        self.must('volume', 'move', f'{self.name}_{self.deployed.volume}', self.host('other'))
+
+    def do_traffic(self, traffic):
+        self.visitors.traffic = traffic
+
+    def do_provider(self, seconds):
+        """The application's provider fails. In its longest outage the team has time to look."""
+        def mend():
+            self.visitors.provider_works, back = True, time.time()
+            if self.scene.is_alone and not self.scene.is_team_at_fault and self.visitors.traffic == 'busy':
+                time.sleep((PROVIDER_RETURN_S + 3) * self.lab.patience)
+                if judge.failures(late := self.requests(back + PROVIDER_RETURN_S * self.lab.patience)):
+                    self.fail('no harm', f'{PROVIDER_RETURN_S} s after the provider is back, {judge.describe(late)}')
+
+        self.visitors.provider_works, self.scene.last_event = False, time.time()
+        if int(seconds) < 45:
+            time.sleep(int(seconds))
+            mend()
+        else:
+            self.scene.mends.append(mend)
+
+    # ---- hosts ----
+
+    def data_hosts(self):
+        return {volume['Node'] for volume in self.laptop.ask('volume', 'ls')
+                if volume['Users'].startswith(self.name) and not re.search(r'\.\d+-', volume['Name'])}
+
+    def host(self, who):
+        """Returns the host that has this part now."""
+        data = self.data_hosts()
+        chosen = {
+            'data': lambda: data, 'new': lambda: {self.newest}, 'other': lambda: set(self.members) - data,
+            'holder': lambda: {address['Node'] for address in self.laptop.ask('status')[0]['FloatingAddresses']},
+            'leader': lambda: {row['Hostname'] for row in self.laptop.ask('node', 'ls')
+                               if row['ManagerStatus'] == 'Leader'}}[who]()
+        hosts = sorted(chosen & set(self.members)) or self.members
+        self.log(f'The host "{who}" is {hosts[self.number % len(hosts)]}.')
+        return hosts[self.number % len(hosts)]
+
+    def activate_hosts(self):
+        for row in self.laptop.ask('node', 'ls'):
+            if row['Availability'] != 'Active':
+                self.must('node', 'update', '--availability', 'active', row['Hostname'])
+
+    def drain(self, host):
+        self.scene.is_safe = host not in self.data_hosts()
+        return self.with_dry_run('node', 'update', '--availability', 'drain', '--wait', host)
+
+    def do_drain(self, who):
+        self.drain(self.host(who))
+        self.scene.mends.insert(0, self.activate_hosts)
+
+    def do_rebalance(self):
+        self.ctl('service', 'rebalance')
+        self.scene.is_safe = self.app['seamless']
+
+    def do_reboot(self, who):
+        host = self.host(who)
+        self.scene.is_safe, self.scene.last_event = host not in self.data_hosts(), time.time()
+        self.lab.shut_down(host)
+        time.sleep(12)
+        self.lab('start', host)
+
+    def do_fault(self, name, who):
+        self.cause(name, self.host(who))
+
+    def cause(self, name, host):
+        scene = self.scene
+        if name == 'power_cut' and scene.is_alone:
+            if self.survival:
+                scene.promise = f'"ctl compose up" has said "{self.survival}"'
+            elif judge.says_it_survives(*self.laptop.ask('node', 'what-if', host)):
+                scene.promise = f'"ctl node what-if {host}" has said that nothing would wait'
+        peer, third = [other for other in self.members if other != host][:2]
+        network = next(row['Name'] for row in self.laptop.ask('network', 'ls') if row['Name'].startswith(self.name))
+        words = [name, host, peer, third, self.server, network]
+        self.troubled_hosts |= {host, peer} if name in ('pair_cut', 'small_mtu', 'fdb_lost') else {host}
+        scene.least_s, scene.last_event = 25, time.time()
+        try:
+            self.lab.fault('cause', *words)
+        except Stuck as error:  # as when it needs a task on that host
+            self.log(f'The fault has not happened, or only in part: {error}')
+
+        def mend():
+            self.lab.fault('mend', *words)
+            if name == 'pruned':  # A registry would have them.
+                self.lab.load_images(host)
+
+        scene.mends.append(mend)
+
+    def join(self, host, role):
+        token = self.laptop.run('swarm', 'join-token', '-q', role).out.strip()
+        self.lab('exec', host, 'ctl', 'swarm', 'join', '--token', token, '--advertise-addr', self.lab.address(host),
+                 self.lab.address(self.laptop.managers[0]) + ':2377')
+        self.members, self.newest = self.members + [host], host
+        self.laptop.managers += [host] * (role == 'manager')
+
+    def do_join(self, firewall=''):
+        """Adds the spare host. A fault of its firewall is there from the start."""
+        for host in set(self.lab.hosts) - set(self.members):
+            if firewall:
+                self.cause(firewall, host)
+            self.join(host, 'worker')
+        self.scene.is_safe = not firewall
+
+    def demote(self, host):
+        if host in self.laptop.managers:
+            self.laptop.managers = [other for other in self.laptop.managers if other != host]
+            self.must('node', 'demote', host)
+            return True
+
+    def wipe(self, host):
+        """Makes a new machine of a host that has left. It keeps the images, which a registry would supply."""
+        self.lab('exec', host, 'ctl', 'swarm', 'leave', '--force')
+        self.lab('exec', host, 'sh', '-c', 'docker ps -aq | xargs -r docker rm -f; docker volume ls -q | '
+                 'xargs -r docker volume rm; rm -rf /var/lib/docker/skep-copies')
+
+    def forget(self, host):
+        self.members, self.survival = [other for other in self.members if other != host], ''
+        self.troubled_hosts.add(host)
+        if not self.wait(60, lambda: self.ctl('node', 'rm', '--force', host).status == 0, pause=3):
+            raise Stuck(f'{host} cannot be removed')
+
+    def take_out(self, host):
+        self.wipe(host)
+        self.forget(host)
+
+    def do_remove(self, who):
+        if len(self.members) <= 3:
+            return
+        host = self.host(who)
+        if (result := self.drain(host)).status != 0:
+            raise Stuck(f'the drain has failed: {result.last_line}')
+        if host in self.laptop.managers:
+            [worker] = set(self.members) - set(self.laptop.managers)
+            self.must('node', 'promote', worker)
+            self.laptop.managers.append(worker)
+            self.wait(60, lambda: all(row['ManagerStatus'] for row in self.laptop.ask('node', 'ls')))
+        self.demote(host)
+        self.wait(60, lambda: sum(bool(row['ManagerStatus']) for row in self.laptop.ask('node', 'ls')) == 3)
+        self.take_out(host)
+
+    def do_lose(self, who):
+        """A host is lost for good, and replaced. The team restores the backup if what-if has said that data waits."""
+        host = self.host(who)
+        [what_if] = self.laptop.ask('node', 'what-if', host)
+        self.scene.last_event = time.time()
+        self.lab('kill', host)
+        self.wait(60, lambda: any(row['Status'] == 'Down' for row in self.laptop.ask('node', 'ls')))
+        was_manager = self.demote(host)
+        self.forget(host)
+        if any(volume['Outcome'] == 'wait' for volume in what_if['Volumes']):
+            self.do_restore()
+        self.lab('start', host)
+        self.wipe(host)
+        self.join(host, 'manager' if was_manager else 'worker')

@@ -1,0 +1,129 @@
+#!/usr/bin/python3
+"""Checks the search's pure parts: each rule speaks for its fault and only then, and scripts survive their text."""
+import sys
+import unittest
+from datetime import datetime, timezone
+
+import judge
+import script as scripts
+from hosts import fault_names
+from judge import Request, Result
+from project import Files, read_apps
+from steps import Steps
+
+T = 1_800_000_000
+
+
+def traffic(*periods):
+    """Makes two requests a second from T on. A period is its seconds and their result."""
+    results = [result for seconds, result in periods for _ in range(2 * seconds)]
+    return [Request(T + i / 2, T + i / 2 + 0.1, result, '1' * result.isdigit()) for i, result in enumerate(results)]
+
+
+def entry(second, kind, text, name='shop'):
+    return {'StartedAt': datetime.fromtimestamp(T + second, timezone.utc).isoformat(), 'Type': kind, 'Text': text,
+            'Summary': text, 'Kind': text.split()[0], 'Name': name}
+
+
+def printed(*parts, status=0, ended=0, words=('status',), err=''):
+    return Result(list(words), 0, ended, status, ''.join(text for _, text in parts), err, list(parts))
+
+
+class Rules(unittest.TestCase):
+    def test_data_needs_every_store(self):
+        listing = 'rows a\nrows b\nuploads a\nuploads c\n'
+        self.assertEqual(judge.lost_entries({'a', 'b'}, listing, ['rows', 'uploads']), {'uploads': {'b'}})
+        self.assertEqual(judge.lost_entries({'a'}, listing, ['rows', 'uploads']), {})
+
+    def test_code(self):
+        got = [Request(0, 0, '200', '2', 'setting-1'), Request(0, 0, '503')]
+        self.assertIsNone(judge.wrong_code(got, {Files(version=1), Files(version=2)}))
+        self.assertIn('version 2', judge.wrong_code(got, {Files(version=1)}))
+        self.assertIn('setting-1', judge.wrong_code(got, {Files(version=2, setting=3)}))
+
+    def test_harm_needs_served_visitors_before_and_no_later_event(self):
+        rollback = [entry(20, 'release', 'project shop was rolled back')]
+        worse = traffic((20, '201'), (40, '500'))
+        self.assertIn('rolled back', judge.made_worse(worse, rollback, T, T + 60))
+        self.assertIsNone(judge.made_worse(worse, rollback, T + 21, T + 60))
+        self.assertIsNone(judge.made_worse(worse, [entry(20, 'release', 'project shop was deployed')], T, T + 60))
+        self.assertIsNone(judge.made_worse(traffic((60, '500')), rollback, T, T + 60))
+        self.assertIsNone(judge.made_worse(traffic((20, '201'), (10, '500'), (30, '201')), rollback, T, T + 60))
+
+    def test_status_is_asked_only_in_an_outage_that_goes_on(self):
+        self.assertTrue(judge.have_failed_for(traffic((10, '201'), (40, '500')), 30, T + 50))
+        self.assertFalse(judge.have_failed_for(traffic((25, '201'), (25, '500')), 30, T + 50))
+        self.assertFalse(judge.have_failed_for(traffic((45, '500'), (5, '201')), 30, T + 50))
+
+    def test_dry_run(self):
+        plan = {'Incomplete': '', 'Services': [{'Tasks': [{'Action': 'replace', 'OldTask': 'a'}]}]}
+        before = {'a': 'shop_api.1', 'b': 'shop_db.1'}
+        self.assertIsNone(judge.differs_from_plan(plan, before, {'b': 'shop_db.1', 'c': 'shop_api.1'}))
+        self.assertIn('shop_db', judge.differs_from_plan(plan, before, {}))
+        self.assertIn('[]', judge.differs_from_plan(plan, before, before))
+
+    def test_advice(self):
+        text = ('Run \'ctl network check ingress\', or "ctl route logs \'a.test\'". ctl says so.\n'
+                '  ctl volume undelete shop\nTo go back: ctl stack rollback shop\n')
+        self.assertEqual(judge.printed_commands(text), [
+            ['network', 'check', 'ingress'], ['route', 'logs', 'a.test'], ['volume', 'undelete', 'shop'],
+            ['stack', 'rollback', 'shop']])
+        self.assertIsNone(judge.refused(printed((0, 'A path fails.'), status=1, words=['network', 'check'])))
+        self.assertIn('exits', judge.refused(printed((0, 'no such service'), status=1, words=['service', 'logs'])))
+        self.assertIn('exits', judge.refused(printed((0, 'refused'), status=1, words=['stack', 'rollback'])))
+
+    def test_story_has_each_outage_at_its_time(self):
+        requests = traffic((100, '201'), (20, '500'))
+        release = entry(99, 'release', 'project shop was deployed')
+        failed = 'service shop_front failed 40 of 40 requests'
+        self.assertIsNone(judge.untold_outage(requests, [release, entry(101, 'failed-requests', failed)]))
+        self.assertIn('no failed', judge.untold_outage(requests, [release, entry(5, 'failed-requests', failed)]))
+        self.assertIn('nothing', judge.untold_outage(traffic((100, '201'), (20, 'TimeoutError')), []))
+        self.assertIsNone(judge.untold_outage(traffic((100, '201'), (5, '500')), []))
+
+    def test_story_invents_nothing(self):
+        lost, failed = entry(5, 'move', 'node m1 was lost', 'm1'), entry(5, 'failed-requests', 'service a failed')
+        self.assertIn('no fault', judge.invented_event([], [lost], T, {'m2'}))
+        self.assertIsNone(judge.invented_event([], [lost], T, {'m1'}))
+        self.assertIn('no request', judge.invented_event(traffic((20, '201')), [failed], T, set()))
+        self.assertIsNone(judge.invented_event(traffic((20, '500')), [failed], T, set()))
+
+    def test_silence(self):
+        self.assertIn('31 s', judge.silence(printed((1, 'db: done\n'), (20, '\n'), ended=32)))
+        self.assertIn('40 s', judge.silence(printed((40, 'Done.\n'), ended=40)))
+        self.assertIsNone(judge.silence(printed((1, 'api: waiting for db\n'), ended=90)))
+        self.assertIsNone(judge.silence(printed((1, 'a\n'), (29, 'b\n'), ended=58)))
+
+    def test_releases_differ_only_in_what_scripts_notice(self):
+        former = printed((0, 'Task 5gllxys7teip runs on m1 since 19:45:28\n'))
+        self.assertEqual(list(judge.differences(former, printed((0, 'Task 9fexj4uq2kae runs on w1 since 7:00\n')))), [])
+        found = list(judge.differences(former, printed((0, 'Done\n'), status=2, err='Note\n')))
+        self.assertEqual(len(found), 4, found)
+
+
+class Scripts(unittest.TestCase):
+    def test_each_drawn_script_is_read_back_and_every_action_is_drawn(self):
+        apps, faults, actions = read_apps(), fault_names(), set()
+        for seed in range(200):
+            script = scripts.draw(seed, apps, faults, harmless=seed % 10 == 0)
+            self.assertEqual(scripts.parse(str(script)), script)
+            actions |= {'do_' + step.first.split()[0].replace('-', '_') for step in script.steps}
+        self.assertEqual(actions, {name for name in vars(Steps) if name.startswith('do_')})
+
+    def test_a_wrong_line_is_named(self):
+        with self.assertRaisesRegex(ValueError, 'line 3'):
+            scripts.parse('application shop\nup\nup + 3s explode\n')
+
+    def test_shortening_keeps_what_the_failure_needs(self):
+        def still_fails(script):
+            return {'staging', 'edit'} <= {step.first for step in script.steps}
+
+        script = scripts.parse('application shop\n' + 'up\n' * 9 + 'staging\n' + 'prune\n' * 3 + 'edit\n')
+        self.assertEqual(str(list(scripts.shorten(script, still_fails))[-1]), 'application shop\nstaging\nedit\n')
+
+
+if __name__ == '__main__':
+    result = unittest.main(exit=False).result
+    failed = len(result.failures + result.errors)
+    print(f'{result.testsRun - failed} passed, {failed} failed')
+    sys.exit(failed > 0)
