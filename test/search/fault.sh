@@ -21,7 +21,7 @@ fault_engine_dead() { lab kill "$victim" dockerd; }
 
 case $1 in
 # The faults that are left out concern only the benchmark's own shop.
-list) compgen -A function fault_ | sed 's/^fault_//' | grep -vE 'db|third_fails|port_blocked' ;;
+list) compgen -A function fault_ | sed 's/^fault_//' | grep -vE '_db|^db_|third_fails|port_blocked' ;;
 cause) "fault_$2" ;;
 mend)
     ! declare -F "undo_$2" >/dev/null || "undo_$2"

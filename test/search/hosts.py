@@ -14,6 +14,7 @@ from judge import Result
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 COMMAND_S = 180  # after which the team kills a command
+LAB_S = 1800  # only ends a hang
 CONTROLS = re.compile(r'\x1b\[[0-9;?]*[A-Za-z]|\r')
 
 
@@ -22,7 +23,8 @@ class Stuck(Exception):
 
 
 def run(*words, **options):
-    done = subprocess.run(list(map(str, words)), stdin=subprocess.DEVNULL, capture_output=True, text=True, **options)
+    done = subprocess.run(['timeout', '--foreground', str(LAB_S), *map(str, words)], stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, **options)
     if done.returncode != 0:
         raise Stuck(f'{" ".join(map(str, words))} exits with {done.returncode}: {done.stderr.strip()[-500:]}')
     return done.stdout.strip()
@@ -60,12 +62,11 @@ class Lab:
             self.load_images(host)
 
     def load_images(self, host):
-        self('exec', host, 'sh', '-c', f'docker load -q <{self.images}' if not self.has_mirror else
-             f'docker load -q -i {self.images}')
+        self('exec', host, 'docker', 'load', '-q', '-i', self.images)
 
     def shut_down(self, host):
         if not self.has_mirror:  # A host without systemd must tell its agent itself.
-            self('exec', host, 'sh', '-c', 'pkill -USR1 -ox agentd; while pgrep -x agentd; do sleep 0.3; done')
+            self('exec', host, 'sh', '-c', 'pkill -USR1 -ox agentd; timeout 180 pidwait -x agentd')
         self('stop', host)
 
     def address(self, host):
@@ -78,9 +79,9 @@ class Lab:
         run(HERE / 'fault.sh', *words, env=self.env)
 
 
-def converse(command, at_terminal):
-    """Runs a command, and says no to its questions. Returns its status, its two outputs, and their timed parts."""
-    if at_terminal:
+def converse(command, answer):
+    """Runs a command, at a terminal if there is an answer to its questions. Returns the last members of a Result."""
+    if answer:
         terminal, other_end = pty.openpty()
         termios.tcsetwinsize(terminal, (50, 400))
         process = subprocess.Popen(**command, stdin=other_end, stdout=other_end, stderr=other_end)
@@ -102,9 +103,9 @@ def converse(command, at_terminal):
                 text = CONTROLS.sub('', data.decode(errors='replace'))
                 outputs[sources.index(source)] += text
                 parts.append((time.time(), text))
-                if at_terminal and text.rstrip().endswith('[y/N]'):
-                    os.write(terminal, b'n\n')
-    if at_terminal:
+                if answer and text.rstrip().endswith('[y/N]'):
+                    os.write(terminal, f'{answer}\n'.encode())
+    if answer:
         os.close(terminal)
     return process.returncode, *outputs, parts
 
@@ -118,14 +119,14 @@ class Laptop:
         lab('exec', 'm1', 'ctl', 'user', 'create', 'ann', '-o', self.identity)
         self.managers = lab.hosts[:3]
 
-    def run(self, *words, folder=None, at_terminal=False, seconds=None):
+    def run(self, *words, folder=None, answer='', seconds=None):
         """The status is negative if the command was killed after so many seconds."""
         words, began = list(map(str, words)), time.time()
         command = [ROOT / 'test/cluster/lab', 'exec', 'client', 'env', '-C', folder or self.folder,
                    f'HOME={self.folder}', 'TERM=xterm', f'SKEP_IDENTITY={self.identity}',
                    'SKEP_HOST=' + ','.join(map(self.lab.address, self.managers)),
                    'timeout', '--foreground', '-s', 'KILL', str(seconds or COMMAND_S * self.lab.patience), 'ctl']
-        status, *printed = converse({'args': command + words, 'env': self.lab.env}, at_terminal)
+        status, *printed = converse({'args': command + words, 'env': self.lab.env}, answer)
         return Result(words, began, time.time(), -1 if status in (137, -9) else status, *printed)
 
     def ask(self, *words, folder=None):

@@ -12,6 +12,7 @@ from datetime import datetime
 
 PATIENCE_S = 8  # of a visitor
 SILENCE_S = 30
+WAITS = re.compile('wait|watching|starting|stopping|copying|pulling|building(?!.* done)|updating', re.IGNORECASE)
 READS = {'ls', 'ps', 'logs', 'why', 'inspect', 'check', 'status', 'history', 'diff', 'what-if', 'info', 'events'}
 # A careful team declines advice that gives up data or a host.
 GIVES_UP = {'release', 'failover', 'restore', 'undelete', 'rm', 'remove', 'prune', 'down', 'leave', '--send'}
@@ -101,8 +102,16 @@ def wrong_code(requests, given):
 
 # ---- no harm ----
 
+def time_of(text):
+    return datetime.fromisoformat(text).timestamp()
+
+
 def started(entry):
-    return datetime.fromisoformat(entry['StartedAt']).timestamp()
+    return time_of(entry['StartedAt'])
+
+
+def ended(entry):
+    return time_of(entry['EndedAt']) if entry['EndedAt'] else float('inf')
 
 
 def is_own_action(entry):
@@ -172,16 +181,22 @@ def outages(requests):
     return [run for run in runs if len(run) >= 10 and run[-1].began - run[0].began >= 10]
 
 
+def told_at(run, entries):
+    """Returns the entries at the time of an outage. One from before counts if nothing was done in between."""
+    since, until = run[0].began - 15, run[-1].ended + 15
+    acts = [started(entry) for entry in entries if entry['Type'] in ('release', 'address', 'verdict', 'move')]
+    return [entry for entry in entries if since <= ended(entry) and started(entry) <= until
+            and not any(started(entry) + 15 < act < since for act in acts)]
+
+
 def untold_outage(requests, entries):
     """Any entry may explain an outage, since Skep does not see all requests. It does see the application's errors."""
     for run in outages(requests):
-        near = [entry for entry in entries if run[0].began - 60 <= started(entry) <= run[-1].ended + 15]
-        if not near:
+        if not told_at(run, entries):
             return f'the story has nothing at the time of an outage: {describe(run)}'
-        for errors in outages([request for request in run if request.result == '500' and request.version]):
-            if not any(re.search(r'fail.* requests|requests.* fail', entry['Text'])
-                       and errors[0].began - 15 <= started(entry) <= errors[-1].ended + 15 for entry in entries):
-                return f'the story has no failed requests at the time when {describe(errors)}'
+    for run in outages([request for request in requests if request.result == '500' and request.version]):
+        if not any(re.search('fail.* requests', entry['Text']) for entry in told_at(run, entries)):
+            return f'the story has no failed requests at the time when {describe(run)}'
 
 
 def invented_event(requests, entries, since, troubled_hosts):
@@ -202,7 +217,7 @@ def silence(result, patience=1):
     said, since = '', result.began
     for moment, text in [*result.parts, (result.ended, '')]:
         last = ([''] + said.strip().splitlines())[-1]
-        if moment - since >= SILENCE_S * patience and not re.search(r'wait|\w{3}ing\b', last, re.IGNORECASE):
+        if moment - since >= SILENCE_S * patience and not WAITS.search(last):
             return f'"{result}" said nothing for {moment - since:.0f} s after {last!r}'
         if text.strip():
             said, since = said[-500:] + text, moment

@@ -36,7 +36,7 @@ class Scene:
     return_s: int = RETURN_S
     last_event: float = 0  # the time of the latest command or fault
     failed_command: str = ''  # what that has printed
-    entries_after_correction: set = None  # if a loss was announced
+    entries_to_keep: set = None  # in the database's store, if the loss of its others was announced
     mends: list = field(default_factory=list)
 
 
@@ -56,12 +56,12 @@ class Life(Steps):
             self.failures.append(Failure(self.number, rule, text))
             self.log(f'FAILED {rule}: {text}')
 
-    def ctl(self, *words, checkout=None, seconds=None):
+    def ctl(self, *words, checkout=None, seconds=None, answer='n'):
         """Runs a command as a member of the team does. The judge's own questions go to the laptop directly."""
         at_terminal, number = 'terminal' in self.script.traits, self.number
         self.scene.last_event = time.time()
-        result = self.laptop.run(*words, folder=(checkout or self.main).folder, at_terminal=at_terminal,
-                                 seconds=seconds)
+        result = self.laptop.run(*words, folder=(checkout or self.main).folder, seconds=seconds,
+                                 answer=answer * at_terminal)
         self.commands.append((number, result))
         self.log(f'$ {result}  # began {judge.clock(result.began)}, exits with {result.status}\n{result.text}')
         # Routine remarks appear only at a terminal.
@@ -95,8 +95,8 @@ class Life(Steps):
         return {f'{problem["Code"]} {problem["Name"]}' for problem in status['Problems']}
 
     def story(self):
-        [status] = self.laptop.ask('status', '--since', f'{time.time() - self.scene.began + 60:.0f}s')
-        return status['Timeline']['Entries']
+        [status] = self.laptop.ask('status', '--since', '1h')
+        return [entry for entry in status['Timeline']['Entries'] if entry['Stack'] in ('', self.name)]
 
     def diagnose(self):
         routed = f'{self.name}_{self.app["route"].partition(":")[0]}'
@@ -113,12 +113,14 @@ class Life(Steps):
         while not self.visitors.ended.wait(1):
             if not is_outage():
                 continue
-            content = [result for result in self.diagnose() if result.status == 0]
+            content = [result for result in self.diagnose()
+                       if result.status == 0 or result.words == ['status'] and result.status == 3
+                       and 'problem' not in result.text]
             asked = time.time()
             self.wait(20, lambda: self.requests(asked))
             for result in content * judge.mostly_fail(self.requests(asked)):
                 self.log(f'$ {result}\n{result.text}')
-                self.fail('status', f'"{result}" exits with 0, although {judge.describe(self.requests(asked - 38))}')
+                self.fail('status', f'"{result}" has no problem, although {judge.describe(self.requests(asked - 38))}')
             wait_until(3600, lambda: not is_outage() or self.visitors.ended.is_set())
 
     def check_rest(self):
@@ -140,29 +142,45 @@ class Life(Steps):
                                 f'{", ".join(sorted(self.lasting_problems))}')
 
     def check_data(self):
-        def lost():
+        def is_listed():
+            nonlocal listing
             request, listing = self.visitors.ask('/entries')
-            if not request.ok and not self.wait(RETURN_S, self.site_works):
-                raise Stuck(f'the application does not list its entries: {request.result}')
-            return judge.lost_entries(due, listing, self.app['stores']) if request.ok else lost()
+            return request.ok
 
-        due = self.visitors.acknowledged()
-        for store, entries in lost().items():
-            self.fail('data', f'{len(entries)} of {len(due)} acknowledged entries are not in "{store}", '
-                              f'such as {min(entries)}')
+        due, listing, to_keep = self.visitors.acknowledged(), '', self.scene.entries_to_keep
+        if not self.wait(RETURN_S, is_listed):
+            raise Stuck('the application does not list its entries')
+        for store, entries in judge.lost_entries(due, listing, self.app['stores']).items():
             self.visitors.expect_only(self.visitors.acknowledged() - entries)
+            if entries := entries & to_keep if to_keep is not None and store == self.app['stores'][0] else entries:
+                self.fail('data', f'{len(entries)} of {len(due)} acknowledged entries are not in "{store}", '
+                                  f'such as {min(entries)}')
 
-    def check_code(self):
-        wrong = judge.wrong_code([self.visitors.ask('/')[0] for _ in range(6)], self.scene.given)
-        self.fail('code', wrong)
-        self.scene.needs_correction |= bool(wrong)
+    def check_code(self, former=frozenset()):
+        def wrong():
+            history = self.laptop.ask('stack', 'history', self.name)
+            if any(row['Outcome'] == 'rolled back' and judge.time_of(row['Time']) > scene.began for row in history):
+                scene.given, scene.needs_correction = scene.given | former, True
+            return judge.wrong_code([self.visitors.ask('/')[0] for _ in range(6)], scene.given)
+
+        scene = self.scene
+        # A host that was away needs a moment to stop its outdated tasks.
+        if not self.wait(0 if scene.is_alone else 30, lambda: not wrong()):
+            self.fail('code', wrong())
+            scene.needs_correction = True
+
+    def check_safety(self, until):
+        self.wait(3 * judge.PATIENCE_S, lambda: not self.visitors.has_open_request(until), pause=0.1)
+        if judge.failures(requests := judge.between(self.visitors.requests, self.scene.began, until)):
+            self.fail('no harm', f'the manual calls this step safe, but {judge.describe(requests)}')
 
     def check_story(self):
-        entries, requests = self.story(), self.requests()
-        self.log('\n'.join(['The story:'] + [f'{entry["StartedAt"][11:19]} {entry["Text"]}' for entry in entries]))
-        self.fail('story', judge.untold_outage(requests, entries))
-        self.fail('story', judge.invented_event(self.requests(self.scene.began - 15), entries, self.scene.began,
-                                                self.troubled_hosts))
+        entries, began = self.story(), self.scene.began
+        self.log('\n'.join(['The story:'] + [f'{entry["StartedAt"][11:19]} {entry["Text"]}' for entry in entries
+                                             if judge.ended(entry) > began]))
+        self.fail('story', judge.untold_outage(self.requests(), entries))
+        troubled = {host for host, number in self.troubled_hosts.items() if number >= self.number - 1}
+        self.fail('story', judge.invented_event(self.requests(began - 15), entries, began, troubled))
 
     def follow_advice(self):
         """Pastes the commands that one of the outputs has, up to the first that changes something."""
@@ -178,6 +196,7 @@ class Life(Steps):
                 # The team cannot know which of its versions that brings, or whether that fits the data.
                 self.scene.given |= self.ever_given
                 self.scene.is_team_at_fault = self.scene.needs_correction = True
+                self.scene.is_safe = False
                 self.scene.mends.append(self.activate_hosts)
                 result = self.ctl(*words)
                 self.fail('advice', refusal := judge.refused(result))
@@ -224,15 +243,16 @@ class Life(Steps):
         self.fail('no harm', f'nothing is broken, but {judge.describe(self.requests(mended - 10))}')
 
     def play_step(self, step):
-        scene = self.scene = Scene(time.time(), self.scene.given, is_alone=not step.second)
+        former = self.scene.given
+        scene = self.scene = Scene(time.time(), former, is_alone=not step.second)
         self.act(step)
         is_served = self.watch()
-        if scene.is_safe and scene.is_alone and judge.failures(self.requests()):
-            self.fail('no harm', f'the manual calls this step safe, but {judge.describe(self.requests())}')
         if step.follows_advice and (not is_served or scene.failed_command or self.problems()):
             self.follow_advice()
         self.mend()
-        self.check_code()
+        if scene.is_safe and scene.is_alone:
+            self.check_safety(time.time())
+        self.check_code(former)
         if scene.needs_correction or scene.is_team_at_fault:
             self.correct()
             self.check_code()
@@ -242,7 +262,6 @@ class Life(Steps):
         self.note_revision()
 
     def begin(self):
-        self.lab.up()
         self.laptop = Laptop(self.lab, self.folder)
         settings = {'protect': True} if self.is_protected else {}
         self.main = Checkout.create(self.app, self.folder / self.name,

@@ -4,6 +4,7 @@
 With --seed or a file it plays one life. It exits with 1 for a failure that known_failures.txt does not have.
 """
 import argparse
+import contextlib
 import itertools
 import os
 import re
@@ -16,7 +17,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
 
@@ -26,7 +27,7 @@ from hosts import HERE, ROOT, Lab, Stuck, fault_names, run
 from life import Life
 from project import build_images, read_apps
 
-MIX_MODES = ([], ['--mirrors'], ['--unfit'], ['--releases'])
+MIX_MODES = ([], ['--mirrors'], ['--unfit'], ['--releases'], ['--months'])
 MIX_BATCH = 250
 SELF = 'test/search/search.py'
 
@@ -58,9 +59,10 @@ def play(script, options, out, programs=None):
             open(out / 'transcript.txt', 'w', buffering=1) as transcript:
         life = Life(script, app, lab, Path(folder),
                     lambda text: print(judge.clock(time.time()), text.rstrip(), file=transcript))
-        try:
+        with contextlib.ExitStack() as cleanup:
+            cleanup.callback(lab, 'down')
+            lab.up()
             life.play(options.until)
-        finally:
             requests = life.visitors.requests if life.visitors else []
             (out / 'requests.txt').write_text(''.join(
                 f'{judge.clock(r.began)} {r.ended - r.began:.2f} {r.result} {r.version} {r.setting}\n'
@@ -69,7 +71,6 @@ def play(script, options, out, programs=None):
                 lab('save-logs', out / 'logs')
             if options.keep:
                 input(f'The lab is SKEP_LAB_DIR={lab.folder}, and the project is in {folder}. Enter removes them.')
-            lab('down')
     return life
 
 
@@ -165,8 +166,12 @@ def search(options):
     with ThreadPoolExecutor(options.labs + 1) as pool:
         jobs = [pool.submit(search_lives, options, totals) for _ in range(options.labs)]
         jobs += [] if options.harmless else [pool.submit(search_mix, options, totals)]
-        for job in jobs:
-            job.result()
+        try:
+            for job in as_completed(jobs):
+                job.result()
+        finally:
+            options.until = 0
+            subprocess.run(['pkill', '-P', str(os.getpid())])  # Each life removes its lab.
     print(f'In {(time.time() - began) / 60:.0f} minutes: {totals["seeds of mix"]} seeds of mix, '
           f'{totals["steps"]} steps of teams, {totals["new"]} new failures and {totals["known"]} known ones')
     return totals['new']
@@ -193,9 +198,17 @@ def parse_options():
     return options
 
 
+def interrupt(number, _):
+    """Unwinds, which removes the lab. A second signal must not stop that."""
+    for other in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(other, signal.SIG_IGN)
+    sys.exit(128 + number)
+
+
 def main():
     options = parse_options()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the lab is removed
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, interrupt)
     try:
         if not options.is_one:
             return min(1, search(options))

@@ -23,7 +23,7 @@ class Steps:
         self.before_correction = []
         self.survival = ''  # what the latest `up` has promised
         self.members, self.newest = list(self.lab.hosts), self.lab.hosts[-1]
-        self.troubled_hosts = set()
+        self.troubled_hosts = {}  # the number of the step of each one's latest fault
 
     def take(self, action):
         name, *words = action.split()
@@ -39,8 +39,8 @@ class Steps:
         return {task['ID']: task['Name'] for task in self.laptop.ask('stack', 'ps', '--no-trunc', self.name)
                 if task['DesiredState'] == 'Running' and task['CurrentState'].startswith('Running')}
 
-    def with_dry_run(self, *words, checkout=None):
-        """Runs a command after its dry run, which assumes that nothing else happens."""
+    def with_dry_run(self, *words, checkout=None, may_fail=False):
+        """Runs a command after its dry run, which assumes that nothing else happens and that every task works."""
         if not self.scene.is_alone:
             return self.ctl(*words, checkout=checkout)
         before = self.running_tasks()
@@ -48,7 +48,9 @@ class Steps:
         result = self.ctl(*words, checkout=checkout)
         if plan.status != 0 and result.status == 0:
             self.fail('promises', f'"{result}" has succeeded, but its dry run fails: {plan.last_line}')
-        elif plan.status == 0 and result.status == 0:
+        elif plan.status == 0 and result.status != 0 and not may_fail:
+            self.fail('promises', f'"{result}" exits with {result.status} after a good dry run: {result.last_line}')
+        elif plan.status == 0 and result.status == 0 and not may_fail:
             def difference():
                 return judge.differs_from_plan(json.loads(plan.out), before, self.running_tasks())
 
@@ -65,19 +67,20 @@ class Steps:
             self.built = files
         files = files.with_image_of(self.built)
         words = ['compose', 'up', '-d', *options]
-        # A plan assumes that a build gives a new image, and that every task works.
-        is_as_planned = files.defect == '' and ('--build' not in options or files.version != built.version)
-        result = (self.with_dry_run(*words, checkout=checkout) if is_as_planned and not seconds else
-                  self.ctl(*words, checkout=checkout, seconds=seconds))
+        is_plain = files.defect == '' and files.column == former.column and not self.before_correction
+        # A plan assumes that a build gives a new image.
+        if seconds or '--build' in options and files.version == built.version and self.number > 0:
+            result = self.ctl(*words, checkout=checkout, seconds=seconds)
+        else:
+            result = self.with_dry_run(*words, checkout=checkout, may_fail=not is_plain)
         was_given = scene.given
-        self.give(files, is_certain=result.status == 0 and files.defect in GOOD and scene.is_alone)
+        self.give(files, is_certain=result.status == 0 and files.defect in GOOD)
         if 'was taken back' in result.text:
             scene.given = was_given
         if result.status > 0:
-            scene.failed_command = result.text
+            scene.failed_command = '\n'.join(result.text.splitlines()[-8:])
         scene.is_team_at_fault |= result.status > 0
-        scene.needs_correction |= result.status != 0 or not scene.is_alone
-        is_plain = files.defect == '' and files.column == former.column
+        scene.needs_correction |= result.status != 0
         scene.is_safe = is_plain and (self.app['seamless'] or files == former)
         self.survival = ''.join(re.findall('survives the loss of any host|can lose any one host', result.text)[:1])
         return result
@@ -96,8 +99,6 @@ class Steps:
             if not self.wait(60, self.site_works):
                 raise Stuck('the site does not work after down and up')
         self.scene.given = {self.main.files}
-        if self.scene.entries_after_correction is not None:
-            self.visitors.expect_only(self.scene.entries_after_correction)
 
     def do_release(self, *words, **changes):
         changes |= {name: int(value) if value.isdigit() else value
@@ -151,10 +152,9 @@ class Steps:
         number, files = next((revision for revision in self.revisions[:-9:-1] if revision[1] != now), (0, None))
         if not files or (files.database, files.volume) != (now.database, now.volume):
             return
-        result = self.with_dry_run('stack', 'rollback', '--to', number, self.name)
-        self.give(files, is_certain=result.status == 0 and self.scene.is_alone)
+        result = self.with_dry_run('stack', 'rollback', '--to', number, self.name, may_fail=files.column != now.column)
+        self.give(files, is_certain=result.status == 0)
         self.scene.is_team_at_fault |= result.status != 0
-        self.scene.needs_correction |= not self.scene.is_alone
         self.scene.is_safe = self.app['seamless'] and files.column == now.column
 
     # ---- accidents of a team ----
@@ -174,9 +174,9 @@ class Steps:
         # Only a yes announces a loss in a protected project. In others a warning does, and as under Compose a volume
         # with another name has other data.
         if not self.is_protected and files.volume != former.volume:
-            self.scene.entries_after_correction = saved
+            self.scene.entries_to_keep = saved
         elif not self.is_protected and 'destroy' in result.text:
-            self.scene.entries_after_correction = set()
+            self.scene.entries_to_keep = set()
         return False
 
     def do_older(self, behind, *options):
@@ -227,7 +227,7 @@ class Steps:
     # ---- data ----
 
     def close(self, *options):
-        self.is_closed = True
+        self.is_closed, self.revisions = True, []  # The history ends with the project.
         self.must('compose', 'down', '--yes', *options)
 
     def reopen(self, *options):
@@ -261,12 +261,7 @@ class Steps:
 
     def do_restore(self):
         entries, files, backup = self.backup
-        # At a terminal the command would ask about newer images, and the team has decided.
-        result = self.laptop.run('backup', 'restore', '--stack', self.name, '--at', backup, '--yes')
-        self.commands.append((self.number, result))
-        self.log(f'$ {result}  # exits with {result.status}\n{result.text}')
-        if result.status != 0:
-            raise Stuck(f'"{result}" exits with {result.status}: {result.last_line}')
+        self.must('backup', 'restore', '--stack', self.name, '--at', backup, '--yes', answer='y')
         self.visitors.expect_only(entries)
         if self.is_closed:
             self.give(files, is_certain=False)
@@ -331,7 +326,7 @@ class Steps:
         self.scene.mends.insert(0, self.activate_hosts)
 
     def do_rebalance(self):
-        self.ctl('service', 'rebalance')
+        self.must('service', 'rebalance')
         self.scene.is_safe = self.app['seamless']
 
     def do_reboot(self, who):
@@ -354,7 +349,8 @@ class Steps:
         peer, third = [other for other in self.members if other != host][:2]
         network = next(row['Name'] for row in self.laptop.ask('network', 'ls') if row['Name'].startswith(self.name))
         words = [name, host, peer, third, self.server, network]
-        self.troubled_hosts |= {host, peer} if name in ('pair_cut', 'small_mtu', 'fdb_lost') else {host}
+        for troubled in [host] + [peer] * (name in ('pair_cut', 'small_mtu', 'fdb_lost')):
+            self.troubled_hosts[troubled] = self.number
         scene.least_s, scene.last_event = 25, time.time()
         try:
             self.lab.fault('cause', *words)
@@ -397,7 +393,7 @@ class Steps:
 
     def forget(self, host):
         self.members, self.survival = [other for other in self.members if other != host], ''
-        self.troubled_hosts.add(host)
+        self.troubled_hosts[host] = self.number
         if not self.wait(60, lambda: self.ctl('node', 'rm', '--force', host).status == 0, pause=3):
             raise Stuck(f'{host} cannot be removed')
 

@@ -20,9 +20,10 @@ def traffic(*periods):
     return [Request(T + i / 2, T + i / 2 + 0.1, result, '1' * result.isdigit()) for i, result in enumerate(results)]
 
 
-def entry(second, kind, text, name='shop'):
-    return {'StartedAt': datetime.fromtimestamp(T + second, timezone.utc).isoformat(), 'Type': kind, 'Text': text,
-            'Summary': text, 'Kind': text.split()[0], 'Name': name}
+def entry(second, kind, text, name='shop', lasts=0):
+    began, ended = (datetime.fromtimestamp(T + second + more, timezone.utc).isoformat() for more in (0, lasts))
+    return {'StartedAt': began, 'EndedAt': ended, 'Type': kind, 'Text': text, 'Summary': text,
+            'Kind': text.split()[0], 'Name': name}
 
 
 def printed(*parts, status=0, ended=0, words=('status',), err=''):
@@ -78,7 +79,10 @@ class Rules(unittest.TestCase):
         failed = 'service shop_front failed 40 of 40 requests'
         self.assertIsNone(judge.untold_outage(requests, [release, entry(101, 'failed-requests', failed)]))
         self.assertIn('no failed', judge.untold_outage(requests, [release, entry(5, 'failed-requests', failed)]))
-        self.assertIn('nothing', judge.untold_outage(traffic((100, '201'), (20, 'TimeoutError')), []))
+        folded, earlier = entry(5, 'failed-requests', failed, lasts=115), entry(60, 'release', 'project a was deployed')
+        self.assertIsNone(judge.untold_outage(requests, [folded]))
+        self.assertIn('no failed', judge.untold_outage(requests, [folded, earlier, release]))
+        self.assertIn('nothing', judge.untold_outage(traffic((100, '201'), (20, 'TimeoutError')), [earlier]))
         self.assertIsNone(judge.untold_outage(traffic((100, '201'), (5, '500')), []))
 
     def test_story_invents_nothing(self):
@@ -89,7 +93,7 @@ class Rules(unittest.TestCase):
         self.assertIsNone(judge.invented_event(traffic((20, '500')), [failed], T, set()))
 
     def test_silence(self):
-        self.assertIn('31 s', judge.silence(printed((1, 'db: done\n'), (20, '\n'), ended=32)))
+        self.assertIn('31 s', judge.silence(printed((1, 'db: running\n'), (20, '\n'), ended=32)))
         self.assertIn('40 s', judge.silence(printed((40, 'Done.\n'), ended=40)))
         self.assertIsNone(judge.silence(printed((1, 'api: waiting for db\n'), ended=90)))
         self.assertIsNone(judge.silence(printed((1, 'a\n'), (29, 'b\n'), ended=58)))

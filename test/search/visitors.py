@@ -35,7 +35,7 @@ class Visitors:
     def __init__(self, lab, app):
         self.lab, self.app = lab, app
         self.tls = ssl.create_default_context(cafile=lab.folder / 'acme-root.pem')
-        self.requests, self.due, self.due_since = [], set(), 0
+        self.requests, self.open, self.due, self.due_since = [], [], set(), 0
         self.lock = threading.Lock()
         self.numbers = itertools.count()
         self.traffic, self.provider_works, self.ended = 'busy', True, threading.Event()
@@ -76,6 +76,7 @@ class Visitors:
         """Returns the record of one request, and the text of its answer."""
         request, text = Request(time.time(), 0, ''), ''
         link = http.client.HTTPConnection(site)
+        self.open.append(request.began)
         try:
             link.sock = self.as_client(socket.socket)
             link.sock.settimeout(PATIENCE_S * self.lab.patience)
@@ -95,7 +96,11 @@ class Visitors:
         request.ended = time.time()
         if site == SITE:
             self.requests.append(request)
+        self.open.remove(request.began)
         return request, text
+
+    def has_open_request(self, before):
+        return min(self.open, default=before) < before
 
     def visit(self):
         number = next(self.numbers)
