@@ -6,6 +6,7 @@
 #include "common/model/mirror.h"
 #include "common/text.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/store/each.h"
 #include "managerd/volumes/core/internal.h"
 
 static bool is_on(const Skep__VolumeHost *host, const Skep__Node *node)
@@ -52,6 +53,19 @@ static bool has_to_leave(const struct store *s, const Skep__Volume *v, const Ske
     return settings.written;
 }
 
+/* A failover can leave another volume of v's users behind. That follows v only onto a mirror's
+ * host. */
+static bool awaits_companion(const struct store *s, const Skep__Volume *v)
+{
+    EACH_OBJECT (Skep__Volume, o, s, SKEP__KIND__KIND_VOLUME) {
+        if (o->mirror_id[0] == '\0' && strcmp(o->holder->node_id, v->holder->node_id) != 0 &&
+            volume_has_existed(o) && !volume_is_missing(o) && mirrored_companion(s, o) == v &&
+            !volume_may_stay_behind(s, o))
+            return true;
+    }
+    return false;
+}
+
 /* Returns the mirror whose host v has to go to, onto the mirror or beside it; or NULL. */
 static const Skep__Mirror *destination_of(const struct store *s, const Skep__Volume *v)
 {
@@ -61,7 +75,7 @@ static const Skep__Mirror *destination_of(const struct store *s, const Skep__Vol
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
     if (v->mirror_id[0] != '\0')
-        return has_to_leave(s, v, m) ? m : NULL;
+        return has_to_leave(s, v, m) && !awaits_companion(s, v) ? m : NULL;
     m = mirrors_named(s, mirrors_name_of_volume(s, v));
     const Skep__Volume *other = m == NULL ? mirrored_companion(s, v) : NULL;
 

@@ -393,6 +393,24 @@ TEST(data_that_has_outgrown_the_mirror_stays_in_use)
     expect_at_rest(true);
 }
 
+TEST(a_volume_leaves_the_mirror_only_when_the_task_s_other_data_has_followed)
+{
+    deploy("db", MIRROR DATA VOLUME(1, "wal") MOUNT(1) "volume_unmirrored=true");
+    run_s(10);
+    const char *former = active();
+
+    world_node_connect(&w, former, false);
+    world_node_availability(&w, former, AVAILABILITY(DRAIN));
+    deploy("db", DATA VOLUME(1, "wal"));
+    run_s(120);
+    ck_assert_str_ne(volume("data")->holder->node_id, former);
+    world_node_availability(&w, former, AVAILABILITY(ACTIVE));
+    world_node_connect(&w, former, true);
+    returned_ms = w.now_ms;
+    run_s(60);
+    expect_at_rest(false);
+}
+
 /* The cases are: onto the mirror on one node, onto it from another node, and off it; in each phase;
  * and before or after the step whose result gets lost. */
 TEST_LOOP(a_failover_during_a_move_loses_nothing, 0, 3 * 4 * 2)
