@@ -37,7 +37,7 @@ bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec)
 }
 
 /* Compose's default policy lets every service exit, so only its tasks tell a migration from a
- * server: the former one has ended by itself. */
+ * server: the last former one that has started has ended by itself. */
 bool way_back_runs_once(const struct store *s, const Skep__Service *service, uint64_t since)
 {
     const Skep__Task *former = NULL;
@@ -51,7 +51,9 @@ bool way_back_runs_once(const struct store *s, const Skep__Service *service, uin
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         completed |= task_completed(t) && task_ended_itself(t);
-        if (t->spec_version <= since && (former == NULL || t->attempt > former->attempt))
+        if (t->spec_version <= since &&
+            (t->running_at != 0 || task_started(t) || task_ended_itself(t)) &&
+            (former == NULL || t->attempt > former->attempt))
             former = t;
     }
     return completed && (former == NULL || task_ended_itself(former));

@@ -566,3 +566,17 @@ TEST(a_take_back_does_not_repeat_an_undone_rotation)
     has_image("web", "web:1");
     ck_assert(report_has_current_key());
 }
+
+TEST(a_migration_whose_former_version_never_started_stays)
+{
+    protect(false);
+    send("migrate", "exit-1:1", ONCE);
+    visit(10);
+    send("migrate", "slow-500:2", ONCE);
+    visit(2);
+    protect(true);
+    send("migrate", "exit-1:3", ONCE);
+    send("web", "bad:2", WEB);
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    has_image("migrate", "exit-1:3");
+}
