@@ -85,12 +85,18 @@ static void update_slowly(struct life *l, struct member *m)
     request.id = m->id.s;
     request.spec = mix_next_spec(l, m, true);
     int rc = control_service_update(&env, &request.base, tx, &subject, &l->world.e);
+    const uint64_t spec_version = life_service(l, m)->meta->spec_version;
 
     world_run_ms(&l->world, 4000);
+    /* A run changes no spec, but a take-back does, and rightly overtakes the update. */
+    const bool overtaken = life_service(l, m)->meta->spec_version != spec_version;
+
     announce(l, SENDS, "slowly update", m->name);
-    if (rc < 0 || world_apply(&l->world, tx) < 0)
+    if (rc == 0)
+        rc = world_apply(&l->world, tx);
+    if (rc < 0 && !overtaken)
         life_break(l, "C5: an update loses against a run: %s", l->world.e.message);
-    finish(l, 0);
+    finish(l, rc);
     store_tx_free(tx);
 }
 

@@ -1,5 +1,6 @@
 /* Protects the stack, runs the product's judge of releases, and checks G1 to G5. The rules for data
  * hold at all times. Verdicts are checked in trials: single releases of a converged stack. */
+#include "common/model/reason.h"
 #include "managerd/model/protected.h"
 #include "test/sim/mix/life.h"
 
@@ -60,6 +61,10 @@ static void on_service(struct life *l, const Skep__Service *from, const Skep__Se
         m->written_by = 0;
     if (l->intent != BY_LEADER)
         m->returned_to = 0;
+    /* Like a command, a verdict can overtake what the orchestrator has decided before. */
+    if (update_reason(to->update_status) == REASON(RELEASE_FAILED) &&
+        update_reason(from->update_status) != REASON(RELEASE_FAILED))
+        m->commanded_ms = l->world.now_ms;
     if (l->intent != BY_LEADER || release == release_of(from->spec))
         return;
     m->returned_to = release;
