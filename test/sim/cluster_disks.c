@@ -1,5 +1,6 @@
 #include "test/sim/cluster_disks.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/assert.h"
@@ -203,6 +204,20 @@ const char *disks_settled(struct disks *d)
     (void)snprintf(d->unsettled, sizeof(d->unsettled), "%s", d->data.broken);
     d->data.broken[0] = '\0';
     return d->unsettled;
+}
+
+void disks_print(const struct disks *d, FILE *out)
+{
+    for (const struct disk_host *h = d->hosts; h < d->hosts + DISKS_HOSTS; h++) {
+        for (size_t i = 0; i < DATA_FOLDERS_MAX; i++) {
+            const struct folder *f = &h->disk->folders[i];
+
+            if (f->volume[0] != '\0')
+                fprintf(out, "%s has %s, copy '%.6s', mirror '%.8s', %.4s/%" PRIu64 ", write %zu\n",
+                        h->name, f->volume, f->copy.s, f->mirror.s, f->content.identity.s,
+                        f->content.generation, f->content.last_write);
+        }
+    }
 }
 
 /* ---- faults and requests ---- */

@@ -4,6 +4,8 @@
 #ifndef SKEP_TEST_SIM_CLUSTER_DISKS_H
 #define SKEP_TEST_SIM_CLUSTER_DISKS_H
 
+#include <stdio.h>
+
 #include "test/sim/cluster_data.h"
 #include "test/sim/cluster_world.h"
 
@@ -41,6 +43,8 @@ const char *disks_run_ms(struct disks *d, uint64_t ms);
 /* Checks that all has come to rest: every volume exists on its holder alone with all writes, and
  * the disks have the recorded copies and no others. Returns what is wrong, or "". */
 const char *disks_settled(struct disks *d);
+/* Prints what lies on each host, for the trace of a seed. */
+void disks_print(const struct disks *d, FILE *out);
 
 /* Ends the host's containers and steps, and cuts it off. The managers do not know yet. */
 void disks_power_off(struct disks *d, const char *node_id);

@@ -71,12 +71,24 @@ static void trace_mirror(FILE *out, const Skep__Mirror *m)
     fprintf(out, ", %zu former %s", m->n_former_sides, m->error);
 }
 
+static void trace_copy(FILE *out, const Skep__VolumeCopy *c)
+{
+    fprintf(out, " [%.6s %s on %s %.8s %.4s/%" PRIu64 "%s%s%s]", c->id,
+            NAME(volume_copy__role, c->role), c->host->node_id, c->mirror_id, c->identity,
+            c->generation, c->in_engine ? " in engine" : "", c->absent ? " absent" : "",
+            c->removing ? " removing" : "");
+}
+
 static void trace_volume(FILE *out, const Skep__Volume *v)
 {
     const Skep__VolumeOperation *op = v->operation;
 
-    fprintf(out, " %s on %s %.8s, %zu claims, %zu copies%s", volume_name(v), v->holder->node_id,
-            v->mirror_id, v->n_claims, v->n_copies, v->missing ? ", missing" : "");
+    fprintf(out, " %s on %s %.8s", volume_name(v), v->holder->node_id, v->mirror_id);
+    if (v->mark != NULL)
+        fprintf(out, " %.4s/%" PRIu64, v->mark->identity, v->mark->generation);
+    fprintf(out, ", %zu claims%s", v->n_claims, v->missing ? ", missing" : "");
+    for (size_t i = 0; i < v->n_copies; i++)
+        trace_copy(out, v->copies[i]);
     if (op != NULL)
         fprintf(out, ", %s %s to %s %.8s", NAME(volume_operation__type, op->type),
                 NAME(volume_operation__phase, op->phase), op->target->node_id,

@@ -179,6 +179,8 @@ void mix_await_convergence(struct life *l)
         check_problems(l);
         if (has_converged(l, &e))
             break;
+        if (ms >= CALM_MS && l->trace != NULL)
+            disks_print(l->disks, l->trace);
         if (ms >= CALM_MS)
             life_break(l, "%s", e.message);
         /* An accident is not over until the operator has done what the messages say. */
