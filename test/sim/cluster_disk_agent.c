@@ -34,18 +34,20 @@ static struct volume_uses uses_of(struct arena *a, const struct disks *d,
     return t != NULL ? volume_uses_of_task(a, d->world->store, t) : (struct volume_uses){ 0 };
 }
 
-/* Tells whether a container in this state or a later one mounts the volume. */
-static bool is_mounted(const struct disks *d, const struct disk_host *h, const char *name,
+/* Tells whether a container in this state or a later one mounts the volume. The engine's stub
+ * leads to one mirror, so a namesake on another one is not in use. */
+static bool is_mounted(const struct disks *d, const struct disk_host *h, const struct folder *f,
                        Skep__TaskState state)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
     for (size_t i = 0; i < h->agent->container_count; i++) {
-        const struct volume_uses uses = uses_of(&a, d, &h->agent->containers[i]);
+        const struct world_container *c = &h->agent->containers[i];
+        const struct volume_uses uses = uses_of(&a, d, c);
 
         for (size_t k = 0; k < uses.count; k++) {
-            if (h->agent->containers[i].state >= state && !h->agent->containers[i].held &&
-                strcmp(name, uses.items[k].name) == 0)
+            if (c->state >= state && !c->held && strcmp(f->volume, uses.items[k].name) == 0 &&
+                (f->mirror.s[0] == '\0' || id_equal(&f->mirror, &c->mirrors[k])))
                 return true;
         }
     }
@@ -57,7 +59,7 @@ static Skep__FoundMark mark_of(const struct disks *d, const struct disk_host *h,
 {
     Skep__FoundMark found = folder_mark(f);
 
-    found.in_use = found.empty && is_mounted(d, h, f->volume, SKEP__TASK_STATE__TASK_RUNNING);
+    found.in_use = found.empty && is_mounted(d, h, f, SKEP__TASK_STATE__TASK_RUNNING);
     return found;
 }
 
@@ -154,13 +156,21 @@ static bool lacks_mirror(const struct disk_host *h, const Skep__VolumeStep *step
            (f != NULL && !disk_mirror_is_usable(h, f->mirror.s));
 }
 
+static bool is_hidden(const struct disk_host *h, const Skep__VolumeStep *step)
+{
+    const struct folder *f = disk_find(h->disk, step->volume, "");
+
+    return f != NULL && step->action != ACTION(FETCH) && step->copy_mirror_id[0] != '\0' &&
+           strcmp(f->mirror.s, step->copy_mirror_id) != 0;
+}
+
 /* Returns the step's volume with the wanted generation, or NULL if it is not the expected one. */
 static struct folder *confirm(struct disks *d, struct disk_host *h, const Skep__VolumeStep *step)
 {
     struct folder *f = disk_find(h->disk, step->volume, "");
 
     h->inventory.due_ms = 0;
-    if (f == NULL || !matches(h, step->expected, mark_of(d, h, f)))
+    if (f == NULL || is_hidden(h, step) || !matches(h, step->expected, mark_of(d, h, f)))
         return NULL;
     const Skep__FoundMark found = folder_mark(f);
 
@@ -208,7 +218,7 @@ static void read_source(struct disks *d, const struct disk_host *h, struct disk_
     const struct folder *f = confirm(d, source, offer);
 
     if (f == NULL) {
-        fail(j, "the source lacks the volume", false);
+        fail(j, "the source lacks the volume", is_hidden(source, offer));
         return;
     }
     j->read = f->content;
@@ -252,7 +262,7 @@ static void set_aside(struct disks *d, struct disk_host *h, struct disk_job *j, 
         return;
     const Skep__FoundMark found = folder_mark(f);
 
-    if (f == in_engine && is_mounted(d, h, f->volume, SKEP__TASK_STATE__TASK_READY)) {
+    if (f == in_engine && is_mounted(d, h, f, SKEP__TASK_STATE__TASK_READY)) {
         fail(j, "the volume is in use", true);
     } else if (disk_find_on(h->disk, f->mirror.s, f->volume, copy_id) != NULL) {
         fail(j, "the copy has other data", false);
@@ -344,7 +354,7 @@ static void run_job(struct disks *d, struct disk_host *h, struct disk_job *j)
     else if (step->action != ACTION(SERVE) && lacks_mirror(h, step))
         fail(j, "the mirror cannot be used", true);
     else if (step->action == ACTION(MARK) && (confirm(d, h, step) == NULL || h->full))
-        fail(j, "the volume cannot be marked", h->full);
+        fail(j, "the volume cannot be marked", h->full || is_hidden(h, step));
     else if (step->action == ACTION(CHECK_PATHS) && strstr(step->paths[0], h->name) == NULL)
         fail(j, "its bind source does not exist there", false);
     else if (step->action == ACTION(FETCH))

@@ -44,6 +44,12 @@ int identity_confirm(struct volumes_job *job, const char *data, struct mark *ret
     pthread_mutex_t *marking = place_is_mirror(&place) ? &marking_on_mirrors : &marking_on_host;
     struct prng prng;
 
+    /* An earlier state with the same mark would get the next generation, and so outrank the data.
+     */
+    if (place_is_mirror(&job->mirror) && !id_equal(&place, &job->mirror))
+        return err_set(e, ERR_BUSY,
+                       "another volume %.100s of this host hides the one on its mirror",
+                       job->volume);
     (void)pthread_mutex_lock(marking);
     struct mark m = mark_read(data);
     const Skep__FoundMark found = mark_found(&m);

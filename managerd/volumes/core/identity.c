@@ -26,6 +26,7 @@ void identity_want_steps(struct run *r, const Skep__Volume *v)
     step.id = arena_printf(&r->arena, "%s-%" PRIu64 "-mark", v->id, v->mark->wanted_generation);
     step.action = STEP_ACTION(MARK);
     step.volume = (char *)volume_name(v);
+    step.copy_mirror_id = v->mirror_id; /* where the volume must lie */
     step.expected = volume_expected(&r->arena, v);
     steps_want(r->m->steps, v->holder->node_id, &step);
 }

@@ -65,6 +65,7 @@ static void want_transfer(struct run *r, const Skep__Volume *v, Skep__VolumeStep
     step.action = STEP_ACTION(SERVE);
     step.may_rescue = op->doubts_disk || (op->type == VOLUME_TYPE(MOVE) && v->n_copies == 1 &&
                                           v->copies[0]->role == VOLUME_ROLE(INCOMING));
+    step.copy_mirror_id = v->mirror_id; /* where the volume must lie */
     step.expected = volume_expected(&r->arena, v);
     if (op->aside_id[0] != '\0')
         step.grant = NULL; /* the node reads its own volume */

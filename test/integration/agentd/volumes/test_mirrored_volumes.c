@@ -640,6 +640,18 @@ TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
     sh("test -s engine/volumes/db/_data/file; test -z \"$(find disk -mindepth 2)\"");
 }
 
+TEST(a_volume_of_the_host_does_not_get_the_mark_of_the_one_that_it_hides)
+{
+    sh("docker volume create db >/dev/null; echo old >engine/volumes/db/_data/file\n"
+       "mkdir -p disk/volumes/db/_data; echo new >disk/volumes/db/_data/file");
+    mount_mirror();
+    ck_assert_ptr_nonnull(strstr(step(ACTION(MARK), "", MIRROR, ""), "hides the one"));
+    ck_assert(volumes_status(agent->volumes, 0)->retry);
+    sh("test ! -e engine/volumes/db/skep-identity; docker volume rm db >/dev/null");
+    ck_assert_str_eq(step(ACTION(MARK), "", MIRROR, ""), "");
+    sh("test -s disk/volumes/db/skep-identity");
+}
+
 static void on_result(void *ctx, const struct volumes_result *r)
 {
     struct volumes_result *kept = ctx;
