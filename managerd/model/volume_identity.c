@@ -312,9 +312,10 @@ const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v)
     for (const Skep__Volume *o = identity[0] != '\0' ? volume_first_named(s, volume_name(v)) : NULL;
          o != NULL; o = volume_next_named(s, o)) {
         bool free = o->n_claims == 0 && o->operation == NULL && !o->released && !o->missing;
+        bool elsewhere = strcmp(o->holder->node_id, v->holder->node_id) != 0 ||
+                         strcmp(o->mirror_id, v->mirror_id) != 0;
 
-        if (free && strcmp(o->holder->node_id, v->holder->node_id) != 0 &&
-            store_node(s, o->holder->node_id) != NULL &&
+        if (free && elsewhere && store_node(s, o->holder->node_id) != NULL &&
             strcmp(volume_mark_of(o).identity, identity) == 0 &&
             (left == NULL || o->mark->generation >= left->generation) &&
             (volume_is_gone(s, v) || volume_may_have_reached(s, v, o->mark->generation)) &&

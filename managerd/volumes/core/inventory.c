@@ -289,6 +289,12 @@ static bool is_later(const struct store *s, const Skep__Volume *v, const Skep__F
            volume_may_have_reached(s, v, other->generation);
 }
 
+static bool is_earlier(const Skep__FoundMark *other, const Skep__FoundMark *own)
+{
+    return own != NULL && other->generation < own->generation &&
+           strcmp(other->identity, own->identity) == 0;
+}
+
 /* Tells whether v went to `other` before its host deleted the mirror, which it will never list. */
 static bool has_left_mirror(const struct store *s, const Skep__Volume *v, const struct entry *other)
 {
@@ -301,7 +307,8 @@ static bool has_left_mirror(const struct store *s, const Skep__Volume *v, const 
 
 /* The data may lie on another disk than the record says: a task or an archive has created it there,
  * or restored managers have missed its move. The record follows, and the marks then tell whether it
- * is the right data. Other data that hides a mirrored volume is set aside. */
+ * is the right data. Other data that hides a mirrored volume is set aside, and so is an earlier
+ * state on a mirror, which would keep that mirror and could take the volume's name. */
 static void note_namesake(struct recorder *r, Skep__Volume *v)
 {
     const struct store *s = r->env->store;
@@ -323,11 +330,11 @@ static void note_namesake(struct recorder *r, Skep__Volume *v)
             volume_supersede(r->env, r->arena, v, v)->generation = own->mark->generation;
         v->mirror_id = (char *)other->mirror_id;
         v->holder = &r->host;
-    } else if (other->mirror_id[0] == '\0' && v->n_claims > 0 &&
-               v->n_copies < INVENTORY_COPIES_MAX) {
+    } else if ((other->mirror_id[0] == '\0' || is_earlier(other->mark, own->mark)) &&
+               v->n_claims > 0 && v->n_copies < INVENTORY_COPIES_MAX) {
         Skep__VolumeCopy *c = volume_supersede(r->env, r->arena, v, v);
 
-        c->mirror_id = (char *)"";
+        c->mirror_id = (char *)other->mirror_id;
         c->size_bytes = other->size_bytes;
         c->identity = other->mark->identity;
         c->generation = other->mark->generation;

@@ -474,7 +474,7 @@ static const Skep__Mirror *mirror_to_search(const struct store *s, const struct 
 }
 
 /* Restored managers may have just found v. The mover is then about to join it with its former
- * record, which a claim on v would prevent for good. */
+ * record, which may have later data. A claim on v would prevent that for good. */
 static void await_former_record(struct planner *p, const Skep__Volume *v)
 {
     const struct store *s = p->r->s->store;
@@ -483,8 +483,7 @@ static void await_former_record(struct planner *p, const Skep__Volume *v)
          o = volume_next_named(s, o)) {
         const Skep__Volume *twin = o->n_claims > 0 ? volume_twin(s, o) : NULL;
 
-        if (twin != NULL && strcmp(twin->id, v->id) == 0 &&
-            (volume_is_missing(o) || twin->mark->generation > volume_generation_max(o)))
+        if (twin != NULL && strcmp(twin->id, v->id) == 0)
             wait_for(p, NULL);
     }
 }
