@@ -4,6 +4,7 @@
 
 #include "common/model/deleted_data.h"
 #include "common/model/node.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/volumes/core/deleted.h"
 #include "managerd/volumes/core/internal.h"
@@ -88,21 +89,37 @@ static bool has_expired(struct run *r, const Skep__Volume *v, const Skep__Volume
            run_reached(r, r->env->now_ms + (uint64_t)left_ms);
 }
 
+/* A move that has failed in its last step leaves a complete copy for the next attempt. That must
+ * not keep a mirror which the services no longer ask for, as long as the holder has the data. */
+static bool only_keeps_mirror(const struct store *s, const Skep__Volume *v,
+                              const Skep__VolumeCopy *c)
+{
+    if (c->role != VOLUME_ROLE(MOVED_AWAY) || c->mirror_id[0] == '\0' || c->removing ||
+        strcmp(c->mirror_id, v->mirror_id) == 0 || volume_moving(v) != NULL)
+        return false;
+    return !volume_is_missing(v) && node_is_ready(store_node(s, v->holder->node_id)) &&
+           volume_settings_of(s, v).in_use &&
+           mirrors_named(s, mirrors_name_of_volume(s, v)) != mirrors_get(s, c->mirror_id);
+}
+
 void copies_advance(struct run *r, const Skep__Volume *v)
 {
     Skep__Volume *draft = NULL;
 
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
-        bool expired = has_expired(r, v, c);
+        bool expired = has_expired(r, v, c) || only_keeps_mirror(r->env->store, v, c);
+        /* Restored managers can have a copy on a mirror that was deleted after their backup. */
+        bool vanished = c->mirror_id[0] != '\0' && mirrors_get(r->env->store, c->mirror_id) == NULL;
 
-        if (!c->in_engine && !c->removing && !expired)
+        if (!c->in_engine && !c->removing && !expired && !vanished)
             continue;
         const struct step_result *result = copies_result(r, c);
         /* What the agent refuses to set aside is other data, and stays a volume of its own. */
         bool aside = c->in_engine && (result->done || result->refused || is_claimed_there(r, v, c));
-        bool gone = c->removing && ((!c->in_engine && result->done) ||
-                                    store_node(r->env->store, c->host->node_id) == NULL);
+        bool gone =
+            vanished || (c->removing && ((!c->in_engine && result->done) ||
+                                         store_node(r->env->store, c->host->node_id) == NULL));
 
         bool kept = c->role == VOLUME_ROLE(STANDBY) && volume_spares_copy(r->env->store, v, c);
 
