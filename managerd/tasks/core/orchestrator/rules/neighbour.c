@@ -7,6 +7,9 @@
 #include "managerd/model/volume_use.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
+/* A new task gets so long to find its node, because its mirror may be failing over. */
+#define PLACING_NS (INT64_C(5) * 1000000000)
+
 enum { CHAIN_MAX = 64 }; /* services that are searched for a cycle */
 
 /* other NULL: any service. */
@@ -95,9 +98,10 @@ bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t)
     return false;
 }
 
-/* Tells whether a task of the service waits for its volume's move, or starts after one. */
-static bool is_in_transit(const struct store *s, const Skep__Service *service)
+/* Tells whether a task of the service waits for its volume's move, or is about to start. */
+static bool is_in_transit(struct pass *p, const Skep__Service *service)
 {
+    const struct store *s = p->env->store;
     struct store_iter it;
 
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
@@ -105,7 +109,8 @@ static bool is_in_transit(const struct store *s, const Skep__Service *service)
         if (!task_is_wanted(t) || task_has_ended(t))
             continue;
         if (task_awaits_volume_move(s, t) ||
-            (t->running_at == 0 && (task_is_assigned(t) || volume_moves_for(s, t))))
+            (t->running_at == 0 && (task_is_assigned(t) || volume_moves_for(s, t) ||
+                                    !pass_waited(p, t->meta->created_at, PLACING_NS))))
             return true;
     }
     return false;
@@ -120,7 +125,7 @@ bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t)
         const Skep__Service *other = (const Skep__Service *)o;
 
         if (volume_service_may_bind(other) && strcmp(other->id, p->service_id) != 0 &&
-            follows(service_spec_of(p, t), other->spec) && is_in_transit(s, other)) {
+            follows(service_spec_of(p, t), other->spec) && is_in_transit(p, other)) {
             (void)pass_watch(p, object_name(o));
             return true;
         }
