@@ -144,6 +144,19 @@ static bool follows_edit(struct pass *p, const Skep__Task *t)
     return false;
 }
 
+/* A host that returns reports the end of tasks whose successors have long been running. */
+static bool was_replaced_before_report(const struct pass *p, const Skep__Task *t)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *o = store_slot_tasks(p->env->store, t->service_id, t->slot, &it);
+         o != NULL && t->slot != 0 && o->slot == t->slot; o = store_iter_next(&it)) {
+        if (o->attempt > t->attempt && o->running_at != 0 && o->running_at < t->status->applied_at)
+            return true;
+    }
+    return false;
+}
+
 /* Notes what one task of a dependency tells. restore is the dependency's last one, or NULL. */
 static void note_task(struct pass *p, const Skep__Task *t, const Skep__BackupRun *restore,
                       enum presence presence)
@@ -163,7 +176,7 @@ static void note_task(struct pass *p, const Skep__Task *t, const Skep__BackupRun
                      : presence >= LEAVING ? created_at
                      : task_is_live(t)     ? INT64_MAX
                                            : reported_at);
-    if (t->status->evicted && t->running_at != 0)
+    if (t->status->evicted && t->running_at != 0 && !was_replaced_before_report(p, t))
         note_absence(p, reported_at - lead_ns, reported_at);
     if (task_started(t) && node != NULL && node->status != NULL && node_is_down(node))
         note_absence(p, node->status->since - lead_ns, node->status->since);
