@@ -22,6 +22,9 @@ static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *up
 
     if (!awaits_dump && (step->action != ACTION(ACTIVATE) || step->state != STATE(DONE)))
         return false;
+    /* `down` and `up` give the service another id, and leave the loaded dump in its volume. */
+    if (awaits_dump && strcmp(step->snapshot->item->path, s->item->path) == 0)
+        return true;
     if (s->item->type == ITEM(DUMP))
         return upload->n_service_ids > 0 &&
                text_list_has(step->service_ids, step->n_service_ids, upload->service_ids[0]);
