@@ -124,6 +124,17 @@ static void end_users(const struct disks *d, const struct disk_host *h, const st
     }
 }
 
+static void give_up_writes(struct disks *d, const struct id *mirror)
+{
+    EACH_FOLDER(f, &d->data.mirrored)
+    {
+        if (!lies_on(f, mirror))
+            continue;
+        data_truth(&d->data, f->volume)->takes_any = true;
+        data_truth(&d->data, f->volume)->given_up = d->data.write_count;
+    }
+}
+
 static void follow_mounts(struct disks *d, struct disk_host *h)
 {
     struct drbd_mount mounts[DRBD_DISKS_MAX];
@@ -139,6 +150,12 @@ static void follow_mounts(struct disks *d, struct disk_host *h)
     for (const struct drbd_mount *now = mounts; now < mounts + count; now++) {
         const struct drbd_mount *old = find_mount(h->mounts, h->mount_count, now->mirror.s);
 
+        /* The files are no safer than the blocks. "A machine that is resumed with its memory can
+         * answer requests from old data until the leader has judged its first report, and overwrite
+         * a copy that is catching up meanwhile" (docs/reference/volumes.md). */
+        if (old == NULL && drbd_has_met_limit(d->drbd, now->mirror.s) &&
+            !drbd_host_has_all(d->drbd, number_of(d, h), now->mirror.s))
+            give_up_writes(d, &now->mirror);
         if (old == NULL)
             put_files(h->disk, &now->mirror, now->files);
         if (old == NULL || (old->frozen && !now->frozen))
@@ -180,13 +197,7 @@ void disk_mirrors_accept_loss(struct disks *d, const Skep__Mirror *m, bool after
     if (drbd_has_all(d->drbd, m->id) && !drbd_host_has_all(d->drbd, number_of(d, h), m->id) &&
         !after_setback)
         data_broken(&d->data, "V6: mirror %s is to give up writes that a disk has", m->id);
-    EACH_FOLDER(f, &d->data.mirrored)
-    {
-        if (!lies_on(f, &mirror))
-            continue;
-        data_truth(&d->data, f->volume)->takes_any = true;
-        data_truth(&d->data, f->volume)->given_up = d->data.write_count;
-    }
+    give_up_writes(d, &mirror);
     put_files(&d->data.mirrored, &mirror, drbd_accept_loss(d->drbd, number_of(d, h), m->id));
 }
 

@@ -13,6 +13,7 @@
 
 enum {
     IN_FLIGHT_MS = 1000, /* a start may have been decided so long before it happens */
+    NOTICE_MS = 60 * 1000,
     RECOVER_MS = 150 * 1000,
 };
 
@@ -30,8 +31,11 @@ static const struct {
 
 struct story {
     struct life life;
-    uint64_t ran_ms[ARRAY_LEN(cast)]; /* when each service last had a running container */
-    uint64_t first_hold_ms;           /* of the present drain; 0: none yet */
+    uint64_t ran_ms[ARRAY_LEN(cast)];      /* when each service last had a running container */
+    uint64_t back_ms[ARRAY_LEN(cast)];     /* when it last got one after having none */
+    uint64_t outlived_ms[ARRAY_LEN(cast)]; /* back_ms of its dependency, if a container saw that */
+    uint64_t noticed_ms;                   /* when the managers learn of the last power cut */
+    uint64_t first_hold_ms;                /* of the present drain; 0: none yet */
     bool only_drains;
 };
 
@@ -46,16 +50,39 @@ static int index_of(const struct life *l, const struct world_container *c)
     return -1;
 }
 
+/* "If a dependency has a mirror, the task skips the default restart delay when that is back", also
+ * if it fails "up to a minute later" (docs/reference/services.md). It then starts before the
+ * managers can know of a second power cut. */
+static bool skips_delay(const struct story *s, int i)
+{
+    uint64_t now_ms = s->life.world.now_ms;
+
+    return s->life.mirror.drbd != NULL && now_ms <= s->noticed_ms + IN_FLIGHT_MS &&
+           s->outlived_ms[i] != 0 && now_ms <= s->outlived_ms[i] + NOTICE_MS + IN_FLIGHT_MS;
+}
+
+static void note_running(struct story *s, int i, const struct world_container *c)
+{
+    uint64_t now_ms = s->life.world.now_ms;
+
+    if (s->ran_ms[i] + WORLD_TICK_MS < now_ms)
+        s->back_ms[i] = now_ms;
+    s->ran_ms[i] = now_ms;
+    if (cast[i].needs >= 0 && c->since_ms < s->back_ms[cast[i].needs])
+        s->outlived_ms[i] = s->back_ms[cast[i].needs];
+}
+
 static void run_program(struct story *s, const struct world_container *c)
 {
     struct life *l = &s->life;
     int i = c->state == TASK(STARTING) || c->state == TASK(RUNNING) ? index_of(l, c) : -1;
 
     if (i >= 0 && c->state == TASK(RUNNING))
-        s->ran_ms[i] = l->world.now_ms;
+        note_running(s, i, c);
     if (i < 0 || cast[i].needs < 0 || s->ran_ms[cast[i].needs] + IN_FLIGHT_MS >= l->world.now_ms)
         return;
-    if (c->state == TASK(STARTING) && c->since_ms + WORLD_TICK_MS >= l->world.now_ms)
+    if (c->state == TASK(STARTING) && c->since_ms + WORLD_TICK_MS >= l->world.now_ms &&
+        !skips_delay(s, i))
         life_break(l, "P1: %s starts without %s", cast[i].name, cast[cast[i].needs].name);
     if (life_one_in(l, 20))
         (void)world_task_end(&l->world, c->task_id, TASK(FAILED)); /* it has not ended yet */
@@ -153,16 +180,20 @@ static void await_recovery(struct life *l)
         life_break(l, "P2: %s does not recover", unsettled(l));
 }
 
-static void restart_host(struct life *l, const char *node, bool is_planned)
+static void restart_host(struct story *s, const char *node, bool is_planned)
 {
+    struct life *l = &s->life;
+
     if (is_planned) {
         disks_describe(l->disks, node, "shutting_down=true");
         world_node_shut_down(&l->world, node);
         world_run_ms(&l->world, life_roll(l, 6000));
     }
     disks_power_off(l->disks, node);
-    if (!is_planned)
-        world_run_ms(&l->world, life_roll(l, 4000)); /* the programs notice it first */
+    if (!is_planned) { /* the programs notice it first */
+        s->noticed_ms = l->world.now_ms + life_roll(l, 4000);
+        world_run_ms(&l->world, s->noticed_ms - l->world.now_ms);
+    }
     world_node_connect(&l->world, node, false);
     disks_describe(l->disks, node, "shutting_down=false");
     world_run_ms(&l->world, life_roll(l, 40 * 1000));
@@ -186,7 +217,7 @@ static void interrupt(struct story *s)
     else if (strcmp(act, "restore") == 0 && sim_backups_restore(&l->backups, volume) < 0)
         life_tell(l, "refused: %s", l->world.e.message);
     else if (strcmp(act, "restore") != 0)
-        restart_host(l, node, strcmp(act, "reboot") == 0);
+        restart_host(s, node, strcmp(act, "reboot") == 0);
     if (!s->only_drains && life_one_in(l, 4)) {
         world_run_ms(&l->world, life_roll(l, 5000));
         disks_change_leader(l->disks);

@@ -164,8 +164,13 @@ static void follow_data(struct site *s, struct watch *w, const struct sim_snapsh
     if (known->remover != 0 && known->remover != s->backups.number) {
         w->changes += 2;
     } else if (origin_of(known) != origin_of(added)) {
+        const struct sim_snapshot *read = site_newest(s, note_of(added)->datum, s->m->moment - 1);
+
         if (w->changes++ == 0)
             w->lost_origin = origin_of(known);
+        /* Restored data that is lost before its first backup is not the only former data. A backup
+         * compares with "the one that was read last time" (docs/reference/backups.md). */
+        w->changes += read != NULL && origin_of(read) != origin_of(known);
         /* A volume that was only renamed still has its data. */
         w->must_warn = known->content.payload.bytes == FULL_BYTES &&
                        strcmp(name_of(known), name_of(added)) == 0 &&

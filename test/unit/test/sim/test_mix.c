@@ -18,6 +18,36 @@ TEST_LOOP(seeds_that_found_rare_faults_pass, 0, 2)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 9)
+{
+    static const uint64_t seeds[] = {
+        5113,  6488,  14163, /* a returning host reports a dependency's former task */
+        9463,  11538,        /* a dependent skips its delay in a second power cut */
+        6858,                /* a resumed host serves old data before its verdict */
+        9182,                /* a loaded dump's service is removed and deployed again */
+        14332,               /* restored data is lost before its first backup */
+        11156, /* a copy lies on a mirror that was deleted after the managers' backup */
+    };
+
+    ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
+}
+
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 11)
+{
+    static const uint64_t seeds[] = {
+        1430,  3223,  30526, /* a snapshot brings back a volume that has left the mirror */
+        4435,         /* restored managers find the data on another mirror of the same host */
+        1493,         /* they find two mirrors of one name */
+        32487, 33203, /* they find an earlier state of a claimed volume */
+        1856,         /* a volume of the host hides the one that is to be marked */
+        4474,         /* a resumed host serves old data before its verdict */
+        4192,         /* the task that a drained one follows fails over */
+        5336,         /* a failed move leaves a copy on a mirror that is then given up */
+    };
+
+    ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
+}
+
 /* Tasks follow a mirrored database off a hanging engine, and off a host that is cut off. */
 TEST_LOOP(followers_leave_an_unfit_host, 0, 3)
 {
