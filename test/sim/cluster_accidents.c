@@ -65,7 +65,9 @@ void accident_set_back(struct disks *d, const char *host)
     for (size_t i = 0; i < DATA_NAMES_MAX && d->data.truths[i].name[0] != '\0'; i++) {
         struct truth *t = &d->data.truths[i];
 
-        /* Only a copy that began after the snapshot shows it. The first may have been under way. */
+        /* A snapshot "shows only if the volume was copied or moved since, and its disk was not
+         * completely full then" (docs/reference/volumes.md). The first copy may have been under
+         * way. */
         if (disks_has_volume(d, host, t->name) &&
             t->copy_count < d->truths_at_snapshot[i].copy_count + 2) {
             t->takes_any = true;

@@ -94,7 +94,7 @@ void truth_on_write(struct drbd *d, const struct disk *k)
 
 void truth_on_resync(struct drbd *d, const struct disk *target, const struct disk *source)
 {
-    /* A catch-up has been admitted, and a resumed machine gets to it before its verdict. */
+    /* Before its verdict, a resumed machine can "overwrite a copy that is catching up". */
     truth_of(d, source->mirror.s)->excused |=
         source->past.resumed && !has_all(d, source) && target->dev.discards;
     if (has_all(d, target) && !has_all(d, source))
