@@ -69,7 +69,7 @@ class Steps:
         words = ['compose', 'up', '-d', *options]
         is_plain = files.defect == '' and files.column == former.column and not self.before_correction
         # A plan assumes that a build gives a new image.
-        if seconds or '--build' in options and files.version == built.version and self.number > 0:
+        if seconds or '--build' in options and files.version == built.version:
             result = self.ctl(*words, checkout=checkout, seconds=seconds)
         else:
             result = self.with_dry_run(*words, checkout=checkout, may_fail=not is_plain)
