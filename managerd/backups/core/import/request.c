@@ -137,8 +137,14 @@ static int choose_backup(const struct store *s, struct recovery_source *source, 
     if (earlier->until_id[0] != '\0' &&
         catalog_choose(c, earlier->until_id, 0, &source->first, e) == 0)
         return 0;
-    return catalog_choose(c, "", recovery_import_step(earlier)->snapshot->taken_at, &source->first,
-                          e);
+    const Skep__BackupSnapshot *state = recovery_import_step(earlier)->snapshot;
+    int rc = catalog_choose(c, "", state->taken_at, &source->first, e);
+
+    /* A backup from before that state counts even if a wrong clock has dated it years back. */
+    while (rc == 0 && source->first > 0 && c->snapshots[source->first - 1]->sequence != 0 &&
+           c->snapshots[source->first - 1]->sequence <= state->sequence)
+        source->first--;
+    return rc;
 }
 
 static bool may_have_stack(const struct catalog *c, const Skep__BackupSnapshot *state,
