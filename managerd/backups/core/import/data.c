@@ -247,21 +247,26 @@ static void give_way(struct import *im, const Skep__Volume *former, const Skep__
         import_add_failure(im, part, why);
 }
 
-/* Returns the node of the first volume of the item's group that still exists, or NULL. A task needs
- * all of them on one node. */
-static const char *node_of_group(const struct import *im, const struct backup_item *it)
+/* Returns the node of a volume of the item's group that still exists, or NULL. A task needs all of
+ * them on one node, and one without a backup has to stay where it is. */
+static const char *node_of_group(struct import *im, const struct backup_item *it)
 {
+    const char *first = NULL;
+
     for (const struct backup_item *other = im->items.items;
          other < im->items.items + im->items.count; other++) {
         const Skep__Volume *v = other->volume != NULL && strcmp(other->group, it->group) == 0
                                     ? present_volume(im, other->volume)
                                     : NULL;
 
-        if (v != NULL && !volume_is_gone(im->trial, v) &&
-            import_node_is_usable(store_node(im->trial, v->holder->node_id)))
+        if (v == NULL || volume_is_gone(im->trial, v) ||
+            !import_node_is_usable(store_node(im->trial, v->holder->node_id)))
+            continue;
+        if (import_part_of(im, other).snapshot->id[0] == '\0')
             return v->holder->node_id;
+        first = first != NULL ? first : v->holder->node_id;
     }
-    return NULL;
+    return first;
 }
 
 static void restore_volume(struct import *im, const struct backup_item *it)
