@@ -271,7 +271,13 @@ void rules_after_night(struct site *s)
                                    : "no problem tells the former owner");
     if (s != m->owner)
         return;
-    m->odd_nights += s->wrong_days != 0;
+    const char *check_error = backup_repository(s->world.store)->check_error;
+
+    if (check_error[0] != '\0')
+        months_tell(s, "the last check has failed: %s", check_error);
+    /* "Nothing is removed during a restore, or after a failed check" (docs/reference/backups.md).
+     */
+    m->odd_nights += s->wrong_days != 0 || check_error[0] != '\0';
     for (enum datum_index d = 0; d < DATA_COUNT; d++)
         check_datum(s, d);
     if (s->wrong_days == 0)

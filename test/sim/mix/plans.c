@@ -1,4 +1,5 @@
 /* Checks U5: a dry run equals what then happens, and names nothing unrelated. */
+#include "managerd/store/each.h"
 #include "test/sim/cluster_plan.h"
 #include "test/sim/mix/life.h"
 
@@ -91,6 +92,17 @@ static void check_drained(struct life *l, const char *node)
     }
 }
 
+/* A plan assumes that "nothing else changes" (docs/reference/updates.md). A comparison that finds a
+ * difference may move the mirror's tasks to the other host. */
+static bool has_found_difference(const struct store *s, int64_t since_ns)
+{
+    EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
+        if (m->difference != NULL && m->difference->found_at >= since_ns)
+            return true;
+    }
+    return false;
+}
+
 void mix_plan_and_compare(struct life *l)
 {
     struct world *w = &l->world;
@@ -99,6 +111,7 @@ void mix_plan_and_compare(struct life *l)
     struct store *before = store_from_snapshot(snapshot);
     const struct member *centre = life_one_in(l, 2) ? life_any_member(l) : NULL;
     const char *drained = life_host(life_roll(l, DISKS_HOSTS));
+    const int64_t planned_ns = w->wall_ns;
     struct err e;
 
     store_snapshot_free(snapshot);
@@ -120,7 +133,7 @@ void mix_plan_and_compare(struct life *l)
     mix_settle(l);
     if (centre == NULL)
         check_drained(l, drained);
-    if (cluster_plan_compare(w, &p, before, &e) < 0)
+    if (!has_found_difference(w->store, planned_ns) && cluster_plan_compare(w, &p, before, &e) < 0)
         life_break(l, "U5 tasks: %s", e.message);
     store_free(before);
     world_plan_deinit(&p);

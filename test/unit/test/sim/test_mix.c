@@ -18,7 +18,7 @@ TEST_LOOP(seeds_that_found_rare_faults_pass, 0, 2)
     ck_assert_str_eq(result.broken, "");
 }
 
-TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 9)
+TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 12)
 {
     static const uint64_t seeds[] = {
         5113,  6488,  14163, /* a returning host reports a dependency's former task */
@@ -27,12 +27,15 @@ TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 9)
         9182,                /* a loaded dump's service is removed and deployed again */
         14332,               /* restored data is lost before its first backup */
         11156, /* a copy lies on a mirror that was deleted after the managers' backup */
+        41357, /* a failed check holds the retention back */
+        42757, /* a repeated recovery meets a backup that is dated years back */
+        43457, /* a stack comes back beside a volume that has no backup */
     };
 
     ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 11)
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 13)
 {
     static const uint64_t seeds[] = {
         1430,  3223,  30526, /* a snapshot brings back a volume that has left the mirror */
@@ -43,6 +46,7 @@ TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 11)
         4474,         /* a resumed host serves old data before its verdict */
         4192,         /* the task that a drained one follows fails over */
         5336,         /* a failed move leaves a copy on a mirror that is then given up */
+        31505, 33040, /* a comparison moves a mirror while a plan comes true */
     };
 
     ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
