@@ -1,7 +1,7 @@
 #!/bin/bash
 # What is answered about the unlock key holds on every manager's disk, or the answer names who has not followed.
 # lab: -m 3 -w 0
-# seconds: 60
+# seconds: 30
 . "$(dirname "$0")/lib/test.sh"
 
 disks() { for h in m1 m2 m3; do lab exec $h od -An -tu1 -j12 -N1 /var/lib/skep/raft/keyring; done | xargs; }

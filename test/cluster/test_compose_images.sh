@@ -2,7 +2,7 @@
 # A service with `image` and `build` runs what was last built or pulled. A pull policy has its period, and a build can use
 # another service's image.
 # lab: -m 1 -w 1 --registry
-# seconds: 600
+# seconds: 60
 . "$(dirname "$0")/lib/test.sh"
 dir=/run/compose-images
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # A service with the default update order loses no request in a drain; deadlines, waits and calling off.
 # lab: -m 1 -w 2
-# seconds: 300
+# seconds: 60
 . "$(dirname "$0")/lib/test.sh"
 
 drain() { ctl node update --availability drain "$@"; }

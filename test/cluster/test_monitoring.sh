@@ -3,7 +3,7 @@
 # every query of the dashboard returns data. Debian has no Grafana, so its service only shows which files it gets.
 # lab: own
 # failover: yes
-# seconds: 900
+# seconds: 250
 # shellcheck disable=SC2016 # inner shells and jq expand these
 . "$(dirname "$0")/lib/test.sh"
 source=$here/../../deploy/monitoring raft=/var/lib/skep/raft prometheus=10.77.0.11

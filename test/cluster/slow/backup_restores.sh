@@ -2,7 +2,7 @@
 # Restores of volumes and folders that meet trouble: a cancel, crashes, a drain, no room, snapshots with the wrong content, a
 # failed activation, a removed volume and a lost host.
 # lab: own
-# seconds: 900
+# seconds: 120
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/backups.sh"
 trap 'lab down; rm -rf "$outside"' EXIT

@@ -3,7 +3,7 @@
 # The hosts have no network beyond their own and already have what `packages` lists, so that key is only validated.
 # SKEP_PACKAGE may name a package that is already built.
 # lab: own
-# seconds: 500
+# seconds: 60
 . "$(dirname "$0")/../lib/test.sh"
 raise_session_priority
 . "$here/lib/machines.sh"

@@ -3,7 +3,7 @@
 # The sequences in test/compose/sequences/slow run first.
 # SEED (1) and STEPS (25) choose them; see test/compose/README.md.
 # lab: -m 1 -w 2 --standalone
-# seconds: 2400
+# seconds: 330
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/../compose/lib.sh"
 

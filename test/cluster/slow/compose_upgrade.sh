@@ -2,7 +2,7 @@
 # A project of release 0.3.0 keeps its anonymous volumes through the upgrade, the next up, a lost host and a drain.
 # A named volume and its standby copy get their identity, and a standalone container keeps its cluster network.
 # lab: own
-# seconds: 300
+# seconds: 90
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/project.sh"
 . "$here/lib/releases.sh"

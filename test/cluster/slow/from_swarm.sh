@@ -1,7 +1,7 @@
 #!/bin/bash
 # docs/how-to/from-swarm.md is true: a stack and a service move from a real Docker Swarm to Skep, with their data.
 # lab: own
-# seconds: 300
+# seconds: 30
 # shellcheck disable=SC2317 # page.sh calls run and prepare
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/page.sh"

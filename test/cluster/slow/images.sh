@@ -2,7 +2,7 @@
 # A transfer of an image survives a source that dies, corrupt data, a full disk and an old agent.
 # With LAB_IMAGE_STORE=containerd, w1 has the classic store, so images travel between the stores in both directions.
 # lab: own
-# seconds: 400
+# seconds: 90
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/sharing.sh"
 . "$here/lib/releases.sh"

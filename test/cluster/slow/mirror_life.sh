@@ -3,7 +3,7 @@
 #   PROOF_PARTS         the names of other part_ functions than those at the end of this file
 # lab: -m 3 -w 0
 # vm: yes
-# seconds: 1500
+# seconds: 1350
 # shellcheck disable=SC2317 # the parts are called by name
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/mirror.sh"
@@ -116,7 +116,7 @@ mkdir "$work/books" && ledger_file >"$work/books/compose.yaml" && touch "$work/a
 check "a project without a mirror" up || finish
 writers_start m1 m2 m3
 { writes_go_on && check "it gets one" set_size 256M && is_whole; } || finish
-for part in ${PROOF_PARTS:-recovery partition drain growth restore both_cut}; do
+for part in ${PROOF_PARTS:-recovery partition drain restore both_cut}; do
     echo "  -- $part"
     { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
 done

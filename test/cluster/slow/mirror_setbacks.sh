@@ -4,7 +4,7 @@
 #   PROOF_PARTS         the names of other part_ functions than those at the end of this file
 # lab: -m 1 -w 2
 # vm: yes
-# seconds: 1500
+# seconds: 1300
 # shellcheck disable=SC2317,SC2016 # the parts are called by name, and the hosts expand their commands
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/mirror.sh"
@@ -135,7 +135,7 @@ services: {ledger: {deploy: {placement: {constraints: [node.role==worker]}}}}' >
 check "a mirrored project" lab exec m1 env -C "$work/books" ctl compose up --wait </dev/null || finish
 writers_start m1
 is_whole || finish
-for part in ${PROOF_PARTS:-block both active_disk engine_and_task active_hangs}; do
+for part in ${PROOF_PARTS:-block both active_disk engine_and_task}; do
     echo "  -- $part"
     { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
 done

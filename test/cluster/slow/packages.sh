@@ -1,7 +1,7 @@
 #!/bin/bash
 # Both packages pass lintian, and the client's package has all that `ctl cluster create` needs.
 # lab: own
-# seconds: 900
+# seconds: 200
 . "$(dirname "$0")/../lib/test.sh"
 cd "$here/../.." || exit 1
 work=$(mktemp -d)

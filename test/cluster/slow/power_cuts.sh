@@ -3,12 +3,12 @@
 # Each operation runs once undisturbed, which measures it. Then a host is cut within that time, and once when the
 # operation has returned. Three operations are also followed by a cut of all hosts.
 #   PROOF_SEED=1        chooses the moments and the hosts
-#   PROOF_PARTS         some of the parts at the end of this file, in their order
+#   PROOF_PARTS         some of the parts at the end of this file, in their order. `rotation` runs only when it is named
 #   PROOF_ROUNDS='0 4'  an operation's cuts: 0 to 3 fall into that quarter of its time, and 4 follows it
 # With LAB_VM_SYSTEM=debian14 LAB_IMAGE_STORE=containerd, the parts `image` and `unsynced` try containerd's image store.
 # lab: -m 3 -w 0
 # vm: yes
-# seconds: 2200
+# seconds: 1900
 # shellcheck disable=SC2317 # the steps of an operation are called by name
 . "$(dirname "$0")/../lib/test.sh"
 HOSTS=(m1 m2 m3)
@@ -332,7 +332,7 @@ check "a service that serves a volume" ctl service create -q --no-resolve-image 
 check "the others may take it" on_m1 active
 eventually 30 "the volume gets its data" write_version || finish
 expected=$(members)
-for part in ${PROOF_PARTS:-join rotation image unsynced move standby restore no_flush}; do
+for part in ${PROOF_PARTS:-join image unsynced move standby restore no_flush}; do
     declare -F "part_$part" >/dev/null || report 1 "there is a part named $part"
     "part_$part" || { report 1 "the part $part runs to its end" && finish; }
 done

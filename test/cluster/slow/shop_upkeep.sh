@@ -2,7 +2,7 @@
 # The how-to pages upgrade-postgresql.md and password-manager.md are true, with PostgreSQL 17 and 18 and Debian's pass.
 #   PROOF_PARTS         some of the parts at the end of this file; late_back needs upgrade, and restore needs both
 # lab: -m 1 -w 0
-# seconds: 700
+# seconds: 600
 # shellcheck disable=SC2317,SC2016 # the parts and steps are called by name, and the host expands its commands
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/page.sh"
