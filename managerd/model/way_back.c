@@ -80,7 +80,7 @@ const char *way_back_data_path(const Skep__ServiceSpec *spec)
 }
 
 /* A task that is about to start may do so before it hears of a rollback. */
-static bool may_have_started(const Skep__Task *t)
+bool way_back_may_have_started(const Skep__Task *t)
 {
     if (task_state(t) < SKEP__TASK_STATE__TASK_READY)
         return task_is_assigned(t) && t->desired_state == SKEP__TASK_STATE__TASK_RUNNING;
@@ -96,7 +96,7 @@ const char *way_back_written_path(const struct store *s, const Skep__Service *se
          t = store_iter_next(&it)) {
         const Skep__Revision *r = store_task_revision(s, t);
 
-        if (t->spec_version <= since || r == NULL || !may_have_started(t) ||
+        if (t->spec_version <= since || r == NULL || !way_back_may_have_started(t) ||
             way_back_same_version(former, r->spec))
             continue;
         if (way_back_data_path(r->spec) != NULL)

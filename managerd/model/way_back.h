@@ -17,6 +17,8 @@ const char *way_back_data_path(const Skep__ServiceSpec *spec);
  * on it, and otherwise NULL. former is NULL for a new service. */
 const char *way_back_written_path(const struct store *s, const Skep__Service *service,
                                   const Skep__ServiceSpec *former, uint64_t since);
+/* Tells whether the task counts as one that has started on its data. */
+bool way_back_may_have_started(const Skep__Task *t);
 /* Tells whether the service is protected, and its previous spec is ruled out for either reason. */
 bool way_back_is_closed(const struct store *s, const Skep__Service *service);
 

@@ -7,7 +7,9 @@
 #include "common/model/compose_rules.h"
 
 #include "common/model/task.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
+#include "managerd/model/way_back.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
 void reaper_remove(struct pass *p, const Skep__Task *t)
@@ -69,12 +71,28 @@ static bool node_gone(const struct pass *p, const Skep__Task *t)
     return t->node_id[0] != '\0' && store_node(p->env->store, t->node_id) == NULL;
 }
 
+/* Only this task tells that a version has started on a protected service's data, until a later one
+ * has run. Without it, a rollback would start the former version there. */
+static const Skep__Task *last_writer(const struct pass *p, const struct slot *s)
+{
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__Task *t = s->tasks[i];
+
+        if (t->running_at != 0 || (task_over(t) && way_back_may_have_started(t)))
+            return task_over(t) && protected_service(p->env->store, p->service->spec) != NULL
+                       ? t
+                       : NULL;
+    }
+    return NULL;
+}
+
 static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
 {
     bool newest = true, job = service_is_job(p->service->spec);
     const Skep__RestartPolicy *policy = p->service->spec->task->restart;
     bool windowed = policy != NULL && policy->max_attempts > 0 && policy->window > 0;
     const struct comeback former = comeback_find(p, s);
+    const Skep__Task *writer = last_writer(p, s);
     size_t kept = 0, restart_count = 0;
 
     for (size_t i = s->task_count; i-- > 0 && pass_room(p);) {
@@ -93,7 +111,7 @@ static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
         bool counted =
             windowed && t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && restart_count++ < limit;
         if (kept < limit || tells || counted || still_counted(p, s, t) || t == former.proof ||
-            t == former.owner)
+            t == former.owner || t == writer)
             kept++;
         else
             reaper_remove(p, t);

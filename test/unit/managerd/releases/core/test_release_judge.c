@@ -388,6 +388,29 @@ TEST_LOOP(a_service_that_has_started_on_its_data_pauses, 0, 3)
     has_image("db", store_task_revision(w->store, t)->spec->task->container->image);
 }
 
+TEST(a_start_on_the_data_outlasts_the_history_of_tasks)
+{
+    Skep__Cluster cluster = *store_cluster(w->store);
+    Skep__ClusterSpec spec = *cluster.spec;
+
+    spec.task_history_limit = 0;
+    cluster.spec = &spec;
+    store_tx_update(w->tx, &cluster.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    send("db", "db:1", DATA "data");
+    ends_as(RELEASE(PASSED), "");
+    send("db", "db:2", DATA "data");
+    visit(10);
+    struct store_iter it;
+    const struct id writer =
+        id_from_str(store_service_tasks(w->store, world_service(w, "db")->id, &it)->id);
+
+    send("db", "reject:3", DATA "data");
+    ck_assert(world_task_end(w, writer.s, SKEP__TASK_STATE__TASK_FAILED));
+    ends_as(RELEASE(FAILED), "failed");
+    has_image("db", "reject:3");
+}
+
 TEST(a_take_back_keeps_guards_and_replicas)
 {
     send("web", "web:1", WEB " https.allow[0]=10.0.0.0/8 https.allow[1]=192.0.2.0/24");
