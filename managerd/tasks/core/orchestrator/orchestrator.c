@@ -51,13 +51,15 @@ static void check_assignment(struct orchestrator *o, const struct store_event *e
 }
 
 /* The global tasks of a drained node wait for its other tasks, and a drain keeps a replica only
- * while it serves. So may an unfit node. */
+ * while it serves. So may an unfit node, whose tasks also leave with those that they follow. */
 static void check_drain(struct orchestrator *o, const struct store_event *ev)
 {
     const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
 
     if (from != NULL && (nodes_is_drained(o, from->node_id) || nodes_is_unfit(o, from->node_id)) &&
-        !task_over(from) && (to == NULL || task_over(to) || task_serves(to) != task_serves(from)))
+        !task_over(from) &&
+        (to == NULL || task_over(to) || task_serves(to) != task_serves(from) ||
+         (nodes_is_unfit(o, from->node_id) && task_is_wanted(to) != task_is_wanted(from))))
         queue_touch_node(o, from->node_id);
 }
 

@@ -98,6 +98,27 @@ bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t)
     return false;
 }
 
+bool neighbour_has_left(const struct pass *p, const Skep__Task *t)
+{
+    const struct store *s = p->env->store;
+    bool left = false;
+    struct store_iter it;
+
+    if (!neighbour_is_needed(p, t))
+        return false;
+    for (const Skep__Task *o = store_node_tasks(s, t->node_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        const Skep__Revision *r = store_task_revision(s, o);
+
+        if (r == NULL || !follows(service_spec_of(p, t), r->spec))
+            continue;
+        if (task_is_wanted(o))
+            return false;
+        left |= o->meta->updated_at > t->meta->created_at;
+    }
+    return left;
+}
+
 /* Tells whether a task of the service waits for its volume's move, or is about to start. */
 static bool is_in_transit(struct pass *p, const Skep__Service *service)
 {

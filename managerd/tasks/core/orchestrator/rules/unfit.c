@@ -42,8 +42,10 @@ bool unfit_loses(const struct pass *p, const Skep__Task *t)
     const Skep__RestartPolicy *r = service_spec_of(p, t)->task->restart;
     const Skep__Fitness *f = fitness_of(p, t);
 
-    /* A task that came after the verdict found no other node, and neither would its replacement. */
-    if (f->recovering || t->meta->created_at >= f->since || f->since > p->env->wall_ns ||
+    /* A task that came after the verdict found no other node, and neither would its replacement,
+     * unless it came only for its neighbour. */
+    if (f->recovering || (t->meta->created_at >= f->since && !neighbour_has_left(p, t)) ||
+        f->since > p->env->wall_ns ||
         (r != NULL && r->condition == SKEP__RESTART_CONDITION__RESTART_NONE && !r->may_exit))
         return false;
     return !task_may_answer(t) || (!t->status->last_resort && !unfit_lets_go(p, t));
