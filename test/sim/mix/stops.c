@@ -140,11 +140,9 @@ void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
         life_break(l, "U3 follows: task %.6s of %s stops before %s", t->id, m->name,
                    m->follows->name);
     /* A node may have become free while the refusal and the stop were on their way. */
-    bool refused =
-        life_may_predate(l, m->refused_ms + (uint64_t)l->world.flight_ticks_max * WORLD_TICK_MS);
+    const uint64_t ticks = MAX(2 * l->world.flight_ticks_max, 1U);
+    const bool refused = l->world.now_ms <= m->refused_ms + ticks * WORLD_TICK_MS;
 
-    /* The transaction that stops t may itself free a node. */
-    refused |= m->avoids == m && l->world.now_ms <= m->refused_ms + WORLD_TICK_MS;
     if (m->starts_first && !(drained && (s.overdue || refused || hosts_that_fit(l, m, t) == 0)))
         life_break(l, "U3 %s: task %.6s of %s stops before a successor serves",
                    drained ? "drain" : "update", t->id, m->name);

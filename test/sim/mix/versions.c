@@ -106,6 +106,9 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
         note_command(l, m, to, m->version_count > known);
     else if (from != NULL)
         note_outcome(m, from, to);
+    /* The judge of releases overtakes the orchestrator's transactions as a command does. */
+    if (from != NULL && l->releases.judge != NULL && v != version_of(m, from->spec))
+        m->commanded_ms = l->world.now_ms;
     /* Another secret does not make a failed image worth another attempt. */
     if (from != NULL && l->intent == ROTATES)
         v->failed = had_failed && !has_proven(m, v->release);
