@@ -4,6 +4,7 @@
 
 #include "common/assert.h"
 #include "common/model/level.h"
+#include "common/model/node.h"
 #include "managerd/consensus/zone_file.h"
 #include "managerd/model/control.h"
 #include "managerd/model/predefined_networks.h"
@@ -422,6 +423,8 @@ void world_node_connect(struct world *w, const char *id, bool connected)
     Skep__NodeSpec spec;
     Skep__NodeStatus status;
 
+    if (!connected && w->before_loss != NULL && !node_is_down(store_node(w->store, id)))
+        w->before_loss(w->watch_ctx, id);
     world_agent(w, id)->connected = connected;
     edit(w, id, &node, &spec, &status);
     status.state = connected ? SKEP__NODE_STATE__NODE_READY : SKEP__NODE_STATE__NODE_DOWN;

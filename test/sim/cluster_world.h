@@ -88,6 +88,7 @@ struct world {
     uint64_t (*after_tick)(void *ctx);
     /* Is that of the core_env, and may be NULL. */
     const Skep__NodeHealth *(*heartbeat)(void *ctx, const char *node_id, uint64_t *ret_heard_ms);
+    void (*before_loss)(void *ctx, const char *node_id); /* called before a node becomes DOWN */
     void *watch_ctx;
     struct world_plan *plan;   /* set: operators' changes are collected there, and not made */
     uint32_t flight_ticks_max; /* how long a core's transaction is on its way; 0: not at all */

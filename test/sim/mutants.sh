@@ -21,7 +21,7 @@ mix() {
     done
 }
 
-program_of() { if [[ $1 =~ ^(BACKUP|FLOATING|MIRROR|PROJECT|RELEASE)_ ]]; then echo mix; else echo sim; fi; }
+program_of() { if [[ $1 =~ ^(BACKUP|FLOATING|LOSS|MIRROR|PROJECT|RELEASE)_ ]]; then echo mix; else echo sim; fi; }
 
 programs=()
 [ $# -gt 0 ] || programs=(sim mix)
@@ -56,7 +56,7 @@ while read -r name text; do
     BACKUP_*) out=$(mix --months 2>&1) ;;
     MIRROR_*) out=$(mix --mirrors 2>&1) ;;
     RELEASE_*) out=$(mix --releases 2>&1) ;;
-    FLOATING_* | PROJECT_*) out=$(mix 2>&1) ;;
+    FLOATING_* | LOSS_* | PROJECT_*) out=$(mix 2>&1) ;;
     *) out=$($copy/build/release/sim --seeds "1..$seeds" "${kind[@]}" --events "$events" --until-failure 2>&1) ;;
     esac
     # shellcheck disable=SC2086

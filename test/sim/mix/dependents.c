@@ -81,8 +81,9 @@ static void run_program(struct story *s, const struct world_container *c)
         note_running(s, i, c);
     if (i < 0 || cast[i].needs < 0 || s->ran_ms[cast[i].needs] + IN_FLIGHT_MS >= l->world.now_ms)
         return;
+    /* "The wait ends after five minutes" (docs/reference/services.md). */
     if (c->state == TASK(STARTING) && c->since_ms + WORLD_TICK_MS >= l->world.now_ms &&
-        !skips_delay(s, i))
+        s->ran_ms[cast[i].needs] + UINT64_C(300) * 1000 > l->world.now_ms && !skips_delay(s, i))
         life_break(l, "P1: %s starts without %s", cast[i].name, cast[cast[i].needs].name);
     if (life_one_in(l, 20))
         (void)world_task_end(&l->world, c->task_id, TASK(FAILED)); /* it has not ended yet */
@@ -240,6 +241,7 @@ static void begin(struct story *s, uint64_t seed)
     l->disks = disks_attach(w, seed);
     w->watch = on_event;
     w->after_tick = after_tick;
+    w->before_loss = mix_what_if; /* a story begins with its life */
     w->watch_ctx = s;
     w->flight_ticks_max = life_roll(l, 2);
     sim_backups_init(&l->backups, l->disks);

@@ -322,6 +322,9 @@ bool mix_backups_concern(const struct life *l, const struct member *m, Skep__Bac
 
 void mix_plan_only(struct life *l, struct member *m);
 void mix_plan_and_compare(struct life *l);
+/* Asks what the node's loss would cause, and checks the answer. The seed's course stays the same.
+ */
+void mix_what_if(void *life, const char *node_id);
 
 /* Lets a feature count for the time in which the leader reacts to it. */
 void mix_note_moment(const struct life *l, struct member *m, enum mix_feature feature);

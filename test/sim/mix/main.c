@@ -105,6 +105,18 @@ static uint64_t report_pairs(const struct search *s)
     return s->count >= PAIR_SEEDS ? missing : 0;
 }
 
+static void report_answers(const struct search *s)
+{
+    uint64_t asked = 0, compared = 0;
+
+    for (const struct run *r = s->runs; r < s->runs + s->count; r++) {
+        asked += r->result.asked;
+        compared += r->result.compared;
+    }
+    printf("Of %" PRIu64 " answers of what-if, %" PRIu64 " were compared with the loss.\n", asked,
+           compared);
+}
+
 /* Prints and forgets the failures of the rule that this result names. Returns their number. */
 static uint64_t report_rule(struct search *s, uint64_t at, bool names_kind)
 {
@@ -226,8 +238,10 @@ int main(int argc, char **argv)
         s->runs[0].result = kind->run(s->runs[0].seed, stdout);
     else
         run_jobs(s, jobs);
-    if (many && kind->run != mix_run_months)
+    if (many && kind->run != mix_run_months) {
         missing = report_pairs(s);
+        report_answers(s);
+    }
     for (uint64_t i = 0; i < s->count; i++)
         failed += s->runs[i].result.broken[0] != '\0' ? report_rule(s, i, list) : 0;
     printf("%" PRIu64 " passed, %" PRIu64 " failed\n", s->count - failed, failed + missing);

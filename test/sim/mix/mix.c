@@ -171,6 +171,7 @@ static void begin(struct life *l, uint64_t seed, enum focus focus)
     w->watch = on_event;
     w->check = after_transaction;
     w->after_tick = after_tick;
+    w->before_loss = mix_what_if;
     w->watch_ctx = l;
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
@@ -248,6 +249,8 @@ static struct mix_result run(uint64_t seed, enum focus focus, FILE *trace)
         mix_converge(l);
     mix_backups_end(l);
     mix_floating_check(l, true);
+    if (l->is_joined && seed % 2 == 0) /* few of a seed's own losses meet a cluster at rest */
+        mix_what_if(l, life_node(l, seed / 2 % DISKS_HOSTS)->id);
     finish(l);
     mix_pass_weeks(l);
     l->result.store_hash = store_hash(l->world.store);

@@ -45,6 +45,7 @@ extern const char *const mix_feature_names[MIX_FEATURES];
 struct mix_result {
     char broken[400];           /* the first broken rule as "RULE: what", or "" */
     uint32_t met[MIX_FEATURES]; /* for each feature, a bit for each that it has met */
+    uint32_t asked, compared;   /* answers of what-if */
     uint64_t store_hash;
 };
 
