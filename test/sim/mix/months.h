@@ -126,6 +126,7 @@ struct attempt {
     int datum;         /* not -1: only this one is asked for */
     unsigned moment;   /* the newest that it may use */
     bool is_disturbed, continues, imports;
+    bool names_run; /* it uses only the backup of that moment */
     struct payload before[DATA_COUNT];
     int rc;
 };

@@ -109,6 +109,7 @@ static void restore_one(struct site *s)
 
     if (from != NULL) {
         a.moment = ((const struct note *)from->note)->moment;
+        a.names_run = true;
         request =
             arena_printf(&s->m->arena, "%s run_id=%s", request, from->stored.snapshot->run_id);
     }

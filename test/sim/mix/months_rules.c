@@ -312,6 +312,7 @@ static const struct sim_snapshot *expected(const struct site *s, const struct at
     EACH_SNAPSHOT(x, s->m)
     {
         if (is_there(s, x) && note_of(x)->moment <= a->moment &&
+            (!a->names_run || note_of(x)->moment == a->moment) &&
             strcmp(name_of(x), s->watches[d].name) == 0)
             return x;
     }
