@@ -1,7 +1,7 @@
 #!/bin/bash
 # `make proofs`: the run before a release. It has the slow cluster tests, one at a time, some other tests on virtual
-# machines, and the simulator's planted bugs. It must fit into eight hours on two cores: a new proof takes its
-# `# seconds:` from another one.
+# machines, the simulator's planted bugs, and half an hour of the search. It must fit into eight hours on two cores:
+# a new proof takes its `# seconds:` from another one.
 # A test that cannot run here fails, so that a release does not rest on a test that never ran.
 # A second run on the same source continues the first.
 #   test/proofs.sh [slow/x.sh ...]     only these cluster tests, even if they have passed
@@ -11,12 +11,13 @@ cd "$(dirname "$0")/.." || exit 1
 
 slow=$(test/cluster/run.sh -l "${@:-slow}") || exit
 resumable
-mapfile -t expected_parts < <(basename -s .sh mutants vm-{datagrams,firewall,testing,mirrors} test/cluster/slow/*.sh)
+mapfile -t expected_parts < <(basename -s .sh mutants search vm-{datagrams,firewall,testing,mirrors} test/cluster/slow/*.sh)
 [ $# -eq 0 ] || part_always=1
 
 part_always=1 part build make -s -j"$(nproc)" all torture || summary
 if [ $# -eq 0 ]; then
     part mutants test/sim/mutants.sh
+    part search make -s search MINUTES=27
     # `make check-all` runs these on this machine's kernel, which may have neither IPVS nor WireGuard.
     on_vm='env SKIPS_FAIL=1 LAB_VM=1'
     part_in "$on_vm LAB_ENCRYPT=1" "vm datagrams" test/cluster/run.sh test_datagrams.sh
