@@ -1,10 +1,6 @@
 #!/bin/bash
 # What 0.3.0 wrote opens whole and works (test/data/v3).
-#   data.tar.gz   the state, configuration and volumes of a manager and a worker; m1's /etc/skep/kept has an operator's files
-#   backup        a backup of that cluster
-#   facts.txt     what facts() printed there, without what changes by itself or with the release
-#   volume.tar    an archive of `ctl volume backup`; volume.txt is what tree() printed of its volume
-# The keys, tokens and passwords in these files belong to no cluster in use.
+# volume.tar is an archive of `ctl volume backup`, and volume.txt is what tree() printed of its volume.
 # lab: own
 # seconds: 150
 # shellcheck disable=SC2016,SC2317
@@ -54,7 +50,7 @@ check "they start" lab start m1 w1
 check "as a cluster of their own" m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11
 eventually 120 "all tasks run" all_run
 check "Docker's API" start_api m1
-check "all $(wc -l <"$data/facts.txt") facts hold" facts_hold "$changing"
+check "all $(stored_facts | wc -l) facts hold" facts_hold "$changing"
 eventually 30 "the newest feature level" newest_level
 same "the cluster's settings" 3 "$(ctl info | grep -cE '^ *(Strategy: binpack|Fast Failover: false|Volume Policy: wait)$')"
 
@@ -86,6 +82,6 @@ check "only the backup is left" m1 sh -c 'rm -rf /var/lib/skep/* && cat >/run/ba
 says "it is restored" restored m1 managerd restore /run/backup --advertise 10.77.0.11:2377
 check "the manager starts on it" lab start m1 managerd
 eventually 20 "and leads" has_leader
-former=$(sed -n 's/^node \([^ ]*\) Description.Hostname = "m1"$/\1/p' "$data/facts.txt")
+former=$(stored_facts | sed -n 's/^node \([^ ]*\) Description.Hostname = "m1"$/\1/p')
 check "all facts hold, except that m1 is another node" facts_hold "$changing|^node $former |^volume .*NodeID = \"$former|^image .* Nodes = "
 finish

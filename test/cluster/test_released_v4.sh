@@ -8,7 +8,7 @@
 
 open_disks
 routes_serve
-check "all $(wc -l <"$data/facts.txt") facts hold" facts_hold "$changing"
+check "all $(stored_facts | wc -l) facts hold" facts_hold "$changing"
 check "no volume has an earlier generation" no_generation_fell
 data_is_there
 same "an update waits for a migration that was rolled back" 1 "$(edition app.1)"

@@ -6,10 +6,8 @@
 . "$here/lib/released_v4.sh"
 
 # ---- two empty hosts and the repository ----------------------------------------------------------------
-empty_hosts
-check "m1 is another machine" prepare m1 11
-check "so is w1" prepare w1 12
-check "the cluster is recovered" m1 ctl backup restore --repository "$repository" --password-file - <<<"$password" || finish
+other_machines
+check "the cluster is recovered" recover || finish
 await_cluster
 routes_serve
 # A recovery makes new objects, and ties the folder to the new m1. It does not resume the updates of stuck and app.

@@ -2,7 +2,6 @@
 # The disks that 0.5.0 wrote open whole and serve, and the cluster goes on from where it stood (test/data/v5).
 # lab: own
 # seconds: 90
-# gate: stored data
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/released_v5.sh"
 
@@ -11,18 +10,14 @@ members_are_apart() { [ "$({ running ring_a && running ring_b; } | sort | xargs)
 
 open_disks
 route_serves
-check "all $(wc -l <"$data/facts.txt") facts hold" facts_hold "$changing"
+check "all $(stored_facts | wc -l) facts hold" facts_hold "$changing"
 address_changes
 before=$(revisions)
 data_is_there 'sent early late'
 same "the shop has no new revision" "$before" "$(revisions)"
 expired_user_returns
 says "the context lists the nodes" w1 laptop node ls
-
-cp "$data/backup" "$outside/"
-says "the exported state is restored" restored \
-    m1 managerd restore "$outside/backup" --state-dir "$outside/restored" --advertise 10.77.0.11:2377
-says "and verifies" "everything verifies" m1 managerd inspect --verify --state-dir "$outside/restored"
+exported_state_opens
 
 # A drain has put both members of ring on m1.
 check "w1 becomes a place for ring" ctl node update --label-add ring=yes w1
@@ -34,7 +29,7 @@ says_not "with another hostname" "$(stored_identity shop_db.1 | cut -d ' ' -f 1)
 check "the shop is restored" restore_first --stack shop
 eventually 30 "with the earlier rows" prints $'sent\nearly' inside shop_db.1 cat /data/rows
 same "and the manifest's hostname" "$(stored_identity shop_db.1)" "$(identity shop_db.1)"
-backups_go_on
+takes_further_backup notes 2
 
 eventually 60 "the displaced member has moved with its data" members_are_apart
 for task in ring_{a,b}.1; do same "$task keeps its hostname and address" "$(stored_identity "$task")" "$(identity "$task")"; done

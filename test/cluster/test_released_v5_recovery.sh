@@ -5,16 +5,13 @@
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/released_v5.sh"
 
-recover() { restore_first --repository "$repository" --password-file - <<<"$password"; }
-
-empty_hosts
-check "m1 is another machine" prepare m1 11
-check "so is w1" prepare w1 12
+other_machines
+first=$(<"$outside/kept/first-backup")
 check "m1 gets the floating address's hook" tar xzf "$data/data.tar.gz" -C "$disks" m1/etc-skep/floating-hooks
-refuses "the recovery misses the folder that the backup left out" /opt/loose recover
+refuses "the recovery misses the folder that the backup left out" /opt/loose recover --at "$first"
 check "an empty folder takes its place" m1 mkdir /opt/loose
 check "its service is started" ctl service start -d loose
-check "the recovery completes" recover || finish
+check "the recovery completes" recover --at "$first" || finish
 check "the admin gets a credential of the new cluster" m1 ctl user renew -o "$outside/kept/ann" ann
 await_cluster
 check "the floating address is set again" ctl cluster update --floating-address "$floating" --floating-hook note
@@ -26,6 +23,6 @@ address_changes
 data_is_there 'sent early'
 check "the volume that was emptied later has its data" notes_are_whole
 expired_user_returns
-backups_go_on
+takes_further_backup notes 2
 records_follow
 finish

@@ -38,7 +38,7 @@ stage_build() {
 }
 
 stage_test() {
-    local old tests=(test_released{,_v3,_v4,_v4_recovery,_v5,_v5_recovery}.sh)
+    local old tests=(test_released{,_v3,_v{4,5,6}{,_recovery}}.sh)
     [ -e $built/complete ] || { part "tls4 test" sh -c "echo '$0 build has to pass first' && false"; return; }
     part "tls4 unit" env UNIT_TIMES=build/times/unit-mbedtls4.tsv test/run_unit.sh $built/unit
     if old=$(release_build "$LATEST_RELEASE"); then

@@ -28,9 +28,14 @@ newest_level() {
 }
 
 # ---- the disks of a manager and a worker, from v3 on ---------------------------------------------------
-# The test sets `data` to the release's folder, `disks` to what lab_disks prints, and `object_name` for `flat`. It defines `facts`.
+# The test sets `data` to the release's folder and `disks` to what lab_disks prints, and defines `facts`. The folder has:
+#   data.tar.gz   the state, configuration and volumes of a manager and a worker; m1's /etc/skep/kept has an operator's files
+#   backup        the file of `ctl backup export-state`, or of `ctl cluster backup` before 0.5.0
+#   facts.txt.gz  what `facts` printed there, without what changes by itself or with the release
+# The keys, tokens and passwords in these files belong to no cluster in use.
 
 kept=/etc/skep/kept # an operator's files on m1
+object_name='.Spec.Name // .Name // .Description.Hostname // .ID'
 
 lab_disks() {
     local dir=${SKEP_LAB_DIR:-/run/skep-lab}
@@ -39,7 +44,7 @@ lab_disks() {
 
 # unpack_disks: gives m1 and w1 the release's state and volumes. The state folders stay, because a running host has mounted them.
 unpack_disks() {
-    rm -rf "${disks:?}"/{m1,w1}/docker/{volumes,skep-copies,engine-id} && find "$disks"/{m1,w1}/skep -mindepth 1 -delete &&
+    rm -rf "${disks:?}"/{m1,w1}/docker/{volumes,skep-*,engine-id} && find "$disks"/{m1,w1}/skep -mindepth 1 -delete &&
         tar xzf "$data/data.tar.gz" -C "$disks" --numeric-owner --xattrs --xattrs-include='user.*'
 }
 
@@ -67,23 +72,51 @@ rows() {
     "${@:3}" --format json | jq -r --arg kind "$1" '('"$2"') as $name | to_entries[] | "\($kind) \($name) \(.key) = \(.value | tojson)"'
 }
 
-# facts_hold EXCEPT [ONLY]: prints the lines of facts.txt that are gone or changed, and fails if there are any. More may be there.
+stored_facts() { zcat "$data/facts.txt.gz"; }
+
+# facts_hold EXCEPT [ONLY]: prints the stored facts that are gone or changed, and fails if there are any. More may be there.
 # Both arguments are patterns that select the lines.
 facts_hold() {
     local wanted
-    wanted=$(grep -E "${2:-.}" "$data/facts.txt" | grep -vE "$1") && no_output env LC_ALL=C comm -23 - <(facts) <<<"$wanted"
+    wanted=$(stored_facts | grep -E "${2:-.}" | grep -vE "$1") && no_output env LC_ALL=C comm -23 - <(facts | LC_ALL=C sort) <<<"$wanted"
 }
 
 runs() { [ "$(ctl service ps -f desired-state=running --format '{{.CurrentState}}' "${@:2}" | grep -c '^Running')" = "$1" ]; }
 inside() { m1 ctl exec "$@" </dev/null; }
 
 # ---- the disks and the repository, from v4 on ----------------------------------------------------------
-# The test also sets `repository` to its path on the hosts, and `scratch` to a folder that all hosts share. It defines
-# `empty_hosts`, which calls new_lab and starts the cluster's surroundings; `place_folders`, which fills m1's /opt; and `all_run`.
+# The folder also has repository.tar.gz, the cluster's restic repository. The test defines `all_run`; `empty_hosts`, which calls
+# new_lab and starts the cluster's surroundings; and `place_folders`, if m1 needs any in /opt.
 
 # The ssh of the stored contexts only runs its command.
 laptop() { m1 sh -c 'PATH=$0/bin:$PATH XDG_CONFIG_HOME=$0/config exec ctl "$@"' "$kept" "$@"; }
 prints() { [ "$("${@:2}")" = "$1" ]; }
+
+# as USER ARGUMENT..., compose_as USER PROJECT ARGUMENT...: run ctl on a machine that is no node, with the variables in `clock`.
+clock=()
+as() { lab exec client env -C "$outside/kept/${project:-}" "${clock[@]}" ctl --identity "$outside/kept/$1" --host 10.77.0.11 "${@:2}" </dev/null; }
+compose_as() { project=$2 as "$1" compose "${@:3}"; }
+
+# cluster_facts STACK...: prints the facts that all these releases have, with the history and the backups of the stacks.
+cluster_facts() {
+    local name
+    ctl info --format '[{{json .Swarm.Cluster}}]' | jq '.[0].Name = "own"' | flat cluster
+    ctl info | sed -nE 's/^ *((ACME|DNS Hook|Trusted Prox|PROXY Prot)[^:]*): /https \1 = /Ip'
+    ctl dns configure | sed -nE 's/^(Provider|Zones?): +/dns \1 = /p'
+    for name in node service secret volume; do ctl "$name" inspect $(ctl "$name" ls -q) | flat "$name"; done
+    ctl network inspect $(ctl network ls -q --filter driver=overlay) | flat network
+    rows user .Name ctl user ls
+    rows route .Route ctl route ls
+    ctl backup configure | sed -nE 's/^(Repository|Schedule|Time zone|Keep): +/backup-setting \1 = /p'
+    rows backup .ID ctl backup ls
+    for name; do
+        rows "history $name" .Revision ctl stack history "$name"
+        rows snapshot .Snapshot ctl backup ls "$name"
+    done
+}
+
+changing='^$' # the facts that need not hold
+[ "$(date +%Y%m)" -lt 202802 ] || changing+='| BackedUpAt = ' # The first scheduled backup is due by then.
 
 # prepare HOST MACHINE-ID: mounts the repository, and gives the host a fingerprint that does not depend on this machine.
 prepare() {
@@ -91,13 +124,23 @@ prepare() {
         [ ! -d /sys/class/dmi/id ] || mount -t tmpfs none /sys/class/dmi/id' "$outside" "$repository" "$2"
 }
 
-# new_lab: also sets `outside` to a folder with the repository and the operator's files.
+# new_lab: also sets `outside` to a folder with the repository and the operator's files, and `repository` to its path on the hosts.
 new_lab() {
+    scratch=${scratch:-$(mktemp -d -p /tmp)} # All hosts share it.
+    trap 'lab down 2>/dev/null; rm -rf "$scratch"' EXIT
+    repository=/var/backups/${data##*/} password=password-of-${data##*/}
     check "two hosts and a certificate authority" lab up -m 1 -w 1 --acme || finish
     disks=$(lab_disks) outside=$(mktemp -d -p "$scratch")
     tar xzf "$data/repository.tar.gz" -C "$outside"
     tar xzf "$data/data.tar.gz" -C "$outside" --strip-components 2 m1/etc-skep/kept
 }
+
+other_machines() {
+    empty_hosts
+    check "m1 is another machine" prepare m1 11
+    check "so is w1" prepare w1 12
+}
+recover() { m1 ctl backup restore --repository "$repository" --password-file - "$@" <<<"$password"; }
 
 # vacate HOST MACHINE-ID: stops the daemons. The host stays up, because a boot would undo `prepare`.
 vacate() {
@@ -113,7 +156,7 @@ stored_disks() {
     check "the worker stops" vacate w1 2 || finish
     check "the manager stops" vacate m1 1 || finish
     check "they get the release's disks" unpack_disks || finish
-    check "m1 gets its folders" place_folders
+    ! declare -F place_folders >/dev/null || check "m1 gets its folders" place_folders
     check "m1's engine starts" lab start m1 dockerd
     check "w1's engine starts" lab start w1 dockerd
 }
@@ -126,6 +169,10 @@ start_on_disks() {
 open_disks() {
     stored_disks
     start_on_disks
+    form_cluster
+}
+
+form_cluster() {
     # The state folder is a copy now, and a manager on a copy does not vote.
     check "as a cluster of their own" m1 ctl swarm init --force-new-cluster --advertise-addr 10.77.0.11 || finish
     await_cluster
@@ -139,4 +186,22 @@ await_cluster() {
     eventually 80 "all tasks run" all_run || finish
     eventually 60 "no check or backup is under way" repository_is_idle
     eventually 30 "the newest feature level" newest_level
+}
+
+exported_state_opens() {
+    cp "$data/backup" "$outside/"
+    says "the exported state is restored" restored \
+        m1 managerd restore "$outside/backup" --state-dir "$outside/restored" --advertise 10.77.0.11:2377
+    says "and verifies" "everything verifies" m1 managerd inspect --verify --state-dir "$outside/restored"
+}
+
+manifest_count() {
+    RESTIC_PASSWORD=$password restic --no-cache --no-lock -r "$outside/repository" snapshots --json --path /skep-manifest | jq length
+}
+
+# takes_further_backup STACK COUNT: the release, 0.5.0 or later, has made so many backups.
+takes_further_backup() {
+    eventually 60 "the repository is idle" repository_is_idle
+    check "and takes a further backup" ctl backup run "$1"
+    check "beside those of the release" test "$(manifest_count)" -gt "$2"
 }

@@ -1,29 +1,20 @@
 # Opens what 0.4.0 wrote (test/data/v4), and states what must work then. Sourced after test.sh by test_released_v4*.sh.
-#   data.tar.gz        the state, configuration and volumes of a manager and a worker; m1's /etc/skep/kept has an operator's files
-#   repository.tar.gz  the cluster's restic repository, with two backups
-#   backup             the file of `ctl cluster backup`
-#   facts.txt          what facts() printed there, without what changes by itself or with the release
-#   volume.txt         what tree() printed of the volume `files`
-# The keys, tokens and passwords in these files belong to no cluster in use. The routes' certificates become due in August 2033.
+# The repository has two backups, and volume.txt is what tree() printed of the volume `files`. The routes' certificates become due
+# in August 2033.
 . "$here/lib/released.sh"
 . "$here/lib/https.sh"
 data=$here/../data/v4
-object_name='.Spec.Name // .Name // .Description.Hostname // .ID'
-repository=/var/backups/v4 password=password-of-v4
-former_m1=$(sed -n 's/^node m1 ID = "\(.*\)"/\1/p' "$data/facts.txt")
 
 if [ "$(uname -m)" != x86_64 ]; then
     skip "the cluster's built image is for x86-64"
     finish
 fi
-scratch=$(mktemp -d -p /tmp) # All hosts share it.
-trap 'lab down 2>/dev/null; rm -rf "$scratch"' EXIT
 
-as() { m1 ctl --identity "$kept/$1" --host 10.77.0.11 "${@:2}"; }
 shop() { m1 env -C /opt/shop ctl compose "$@"; }
 update() { ctl service update -d --no-resolve-image "$@"; }
 edition() { inside "$1" sh -c 'echo $EDITION'; }
-stored() { sed -n "s/^$1 = \"\(.*\)\"/\1/p" "$data/facts.txt"; }
+stored() { stored_facts | sed -n "s/^$1 = \"\(.*\)\"/\1/p"; }
+former_m1=$(stored 'node m1 ID')
 
 # ---- opening -------------------------------------------------------------------------------------------
 
@@ -43,38 +34,26 @@ all_run() { [ "$(lab containers | wc -l)" -ge 13 ] && runs 13 shop_{site,db,cach
 
 facts() {
     local name
-    {
-        ctl info --format '[{{json .Swarm.Cluster}}]' | jq '.[0].Name = "own"' | flat cluster
-        ctl info | sed -nE 's/^ *((ACME|DNS Hook|Trusted Prox|PROXY Prot)[^:]*): /https \1 = /Ip'
-        for name in node service secret volume; do ctl "$name" inspect $(ctl "$name" ls -q) | flat "$name"; done
-        ctl network inspect $(ctl network ls -q --filter driver=overlay) | flat network
-        rows image .ID ctl image ls --no-trunc
-        rows user .Name ctl user ls
-        rows route .Route ctl route ls
-        rows receiver .Name ctl notify ls
-        rows secret-version .Version ctl secret versions key
-        for name in web stuck app migrate shop_cache; do rows "history $name" .Revision ctl service history "$name"; done
-        for name in shop blog; do rows "history $name" .Revision ctl stack history "$name"; done
-        ctl backup configure | sed -nE 's/^(Repository|Schedule|Time zone|Keep): +/backup-setting \1 = /p'
-        rows backup .ID ctl backup ls
-        for name in shop blog files; do rows snapshot .Snapshot ctl backup ls "$name"; done
-        # Refusals and failures are only in the leader's memory.
-        ctl audit --format json | jq -sr 'map(select(.Result == "done")) | to_entries[] | .key as $n | .value | to_entries[]
-            | "audit \($n + 1) \(.key) = \(.value | tojson)"'
-        [ ! -d "$disks/m1/etc-skep/kept" ] || rows context .Name laptop context ls
-    } | LC_ALL=C sort
+    cluster_facts shop blog files
+    rows image .ID ctl image ls --no-trunc
+    rows receiver .Name ctl notify ls
+    rows secret-version .Version ctl secret versions key
+    for name in web stuck app migrate shop_cache; do rows "history $name" .Revision ctl service history "$name"; done
+    # Refusals and failures are only in the leader's memory.
+    ctl audit --format json | jq -sr 'map(select(.Result == "done")) | to_entries[] | .key as $n | .value | to_entries[]
+        | "audit \($n + 1) \(.key) = \(.value | tojson)"'
+    [ ! -d "$disks/m1/etc-skep/kept" ] || rows context .Name laptop context ls
 }
 
 # A volume's generation rises when its folder has another inode, as after unpacking. The next attempt for refused.test is due,
 # and replaces the stored reason with its own.
-changing='^volume [^ ]* Generation = |^route refused.test Reason '
-[ "$(date +%Y%m)" -lt 202802 ] || changing+='| BackedUpAt = ' # The first scheduled backup is due by then.
+changing+='|^volume [^ ]* Generation = |^route refused.test Reason '
 
 no_generation_fell() {
     local name generation
     while read -r _ name _ _ generation; do
         [ "$(ctl volume inspect -f '{{.Generation}}' "$name" </dev/null)" -ge "$generation" ] || { echo "$name" && return 1; }
-    done < <(grep '^volume [^ ]* Generation = ' "$data/facts.txt")
+    done < <(stored_facts | grep '^volume [^ ]* Generation = ')
 }
 
 # ---- what is there -------------------------------------------------------------------------------------
@@ -165,7 +144,7 @@ backups_go_on() {
     check "a volume is damaged" inside files.1 sh -c 'rm -r /files/deep && echo spoiled >/files/text'
     check "and restored from the first backup" ctl backup restore --at "$(cat "$outside/kept/first-backup")" --volume files
     same "with all its files" "$(cat "$data/volume.txt")" "$(tree w1 files)"
-    dump=$(sed -n 's/^snapshot \([^ ]*\) Type = "dump"/\1/p' "$data/facts.txt" | head -n 1)
+    dump=$(stored_facts | sed -n 's/^snapshot \([^ ]*\) Type = "dump"/\1/p' | head -n 1)
     says "restic reads a dump" '^early$' lab exec client env RESTIC_PASSWORD="$password" \
         restic --no-cache --no-lock -r "$outside/repository" dump "$dump" /skep/dumps/shop_db
     check "the repository takes a further backup" ctl backup run "$1"

@@ -1,22 +1,13 @@
 # Opens what 0.5.0 wrote (test/data/v5), and states what must work then. Sourced after test.sh by test_released_v5*.sh.
-#   data.tar.gz        the state, configuration and volumes of a manager and a worker; m1's /etc/skep/kept has an operator's files
-#   repository.tar.gz  the cluster's restic repository, with two backups. Between them the password changed, the volume `notes`
-#                      was emptied, the shop got the row "late", and the project `wiki` went down. Both lack /opt/loose
-#   backup             the file of `ctl backup export-state`
-#   facts.txt          what facts() printed there, without what changes by itself or with the release
-# The keys, tokens and passwords in these files belong to no cluster in use. The routes' certificates become due in August 2033.
+# The repository has two backups, which both lack /opt/loose. Between them the password changed, the volume `notes` was emptied,
+# the shop got the row "late", and the project `wiki` went down. The routes' certificates become due in August 2033.
 . "$here/lib/released.sh"
 . "$here/lib/https.sh"
 data=$here/../data/v5
-object_name='.Spec.Name // .Name // .Description.Hostname // .ID'
-repository=/var/backups/v5 password=password-of-v5
 floating=10.77.0.50 next_floating=10.77.0.51 name_server=10.77.0.200
 
-scratch=$(mktemp -d -p /tmp) # All hosts share it.
-trap 'lab down 2>/dev/null; rm -rf "$scratch"' EXIT
-
 # The shop was deployed from a machine that is no node, so the cluster stores its folder and its file.
-shop() { lab exec client env -C "$outside/kept/shop" ctl --identity "$outside/kept/ann" --host 10.77.0.11 compose "$@" </dev/null; }
+shop() { compose_as ann shop "$@"; }
 restore_first() { m1 ctl backup restore --at "$(cat "$outside/kept/first-backup")" "$@"; }
 has_lexicon() { command -v lexicon >/dev/null; }
 # An expired user is kept for at least a year.
@@ -67,34 +58,19 @@ all_run() {
 
 # identity TASK: prints the hostname and the address that its container sees.
 identity() { inside "$1" sh -c 'echo $(hostname) $(hostname -i)'; }
-stored_identity() { sed -n "s/^replica $1 = //p" "$data/facts.txt"; }
+stored_identity() { stored_facts | sed -n "s/^replica $1 = //p"; }
 
 facts() {
     local name
-    {
-        ctl info --format '[{{json .Swarm.Cluster}}]' | jq '.[0].Name = "own"' | flat cluster
-        ctl info --format json | jq -r '.Swarm.Cluster.FloatingAddresses[]? | "floating Address = \(.Address)"'
-        ctl info | sed -nE 's/^ *(ACME[^:]*): /https \1 = /p'
-        ctl dns configure | sed -nE 's/^(Provider|Zones?): +/dns \1 = /p'
-        for name in node service secret volume; do ctl "$name" inspect $(ctl "$name" ls -q) | flat "$name"; done
-        ctl network inspect $(ctl network ls -q --filter driver=overlay) | flat network
-        for name in shop_web.{1,2} shop_db.1 ring_{a,b}.1; do echo "replica $name = $(identity "$name")"; done
-        rows user .Name ctl user ls
-        rows route .Route ctl route ls
-        rows "history shop" .Revision ctl stack history shop
-        ctl backup configure | sed -nE 's/^(Repository|Schedule|Time zone|Keep): +/backup-setting \1 = /p'
-        rows backup .ID ctl backup ls
-        for name in shop ring wiki notes; do rows snapshot .Snapshot ctl backup ls "$name"; done
-        if [ -d "$disks/m1/etc-skep/kept" ]; then
-            ctl config inspect shop.mounts wiki.mounts | flat config
-            rows context .Name laptop context ls
-        fi
-    } | LC_ALL=C sort
+    cluster_facts shop ring wiki notes
+    ctl info --format json | jq -r '.Swarm.Cluster.FloatingAddresses[]? | "floating Address = \(.Address)"'
+    for name in shop_web.{1,2} shop_db.1 ring_{a,b}.1; do echo "replica $name = $(identity "$name")"; done
+    [ -d "$disks/m1/etc-skep/kept" ] || return 0
+    ctl config inspect shop.mounts wiki.mounts | flat config
+    rows context .Name laptop context ls
 }
 
-changing='^$'
 dora_is_kept || changing+='|^user dora '
-[ "$(date +%Y%m)" -lt 202802 ] || changing+='| BackedUpAt = ' # The first scheduled backup is due by then.
 
 # ---- what is there -------------------------------------------------------------------------------------
 
@@ -150,14 +126,4 @@ records_follow() {
     has_lexicon || return 0
     eventually 90 "the route's record follows, with the stored TTL" prints "77 $next_floating" record shop
     same "a foreign record stays" "300 $name_server" "$(record mail)"
-}
-
-manifest_count() {
-    RESTIC_PASSWORD=$password restic --no-cache --no-lock -r "$outside/repository" snapshots --json --path /skep-manifest | jq length
-}
-
-backups_go_on() {
-    eventually 60 "the repository is idle" repository_is_idle
-    check "and takes a further backup" ctl backup run notes
-    check "beside the two old ones" test "$(manifest_count)" -ge 3
 }
