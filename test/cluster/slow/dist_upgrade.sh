@@ -1,5 +1,5 @@
 #!/bin/bash
-# The client of `make dist` upgrades a cluster of 0.5.0's packages while the shop takes orders. None fails, and none is lost.
+# The client of `make dist` upgrades the latest release's packages while the shop takes orders. None fails, and none is lost.
 # Runs on Debian 12.
 #   DIST  a folder with the files of `make dist`; see lib/dist.sh
 # lab: own
@@ -18,15 +18,16 @@ ctl() { laptop "ctl ${*@Q}"; }
 containers() { on h1 docker ps -q && on h2 docker ps -q && on h3 docker ps -q; }
 
 build_packages() {
-    needs_release "$RELEASE_0_5"
-    check "the packages of 0.5.0" make -s -C "$old/../.." CFLAGS="$RELEASE_CFLAGS" deb || finish
+    needs_release "$LATEST_RELEASE"
+    former=$("$old/ctl" --version | grep -oE '[0-9.]+$')
+    check "the packages of $former" make -s -C "$old/../.." CFLAGS="$RELEASE_CFLAGS" deb || finish
     PROOF_PACKAGES=$old/../packages
 }
 
 open_shop() {
     local host
-    check "0.5.0 creates a cluster" ctl cluster create root@10.78.0.{1,2,3} || finish
-    says "of its own packages" '^0\.5\.0\+debian12' version_on h1
+    check "$former creates a cluster" ctl cluster create root@10.78.0.{1,2,3} || finish
+    says "of its own packages" "^$former\+debian12" version_on h1
     for host in h1 h2 h3; do check "$host has the public images" load_images $host; done
     check "and deploys its shop" ctl compose up -d --scale front=2 || finish
     mkdir "$orders" && customers_start opening 10.78.0.{1,2,3}
@@ -61,7 +62,7 @@ laptop_up h1 h2 h3
 open_shop
 check "the laptop gets the new files" give_files || finish
 package=$(echo "$DIST"/skep_*_amd64.deb)
-upgrades from-0-5 "$package" 'replaces 0\.5\.0\+debian12' "$(commands docs/how-to/upgrade.md 'From your workstation' 1)"
+upgrades from-release "$package" "replaces $former\+debian12" "$(commands docs/how-to/upgrade.md 'From your workstation' 1)"
 laptop 'echo "# second release" >>app/api.py'
 check "the new client updates the shop" ctl compose up -d --build --scale front=2
 customers_stop

@@ -5,16 +5,19 @@
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/releases.sh"
 
-check "a rolling upgrade from 0.1.0" env FROM_RELEASE="$RELEASE_0_1" "$here/test_upgrade.sh"
-check "a rolling upgrade from 0.2.0" env FROM_RELEASE="$RELEASE_0_2" "$here/test_upgrade.sh"
-check "a rolling upgrade from 0.3.0" env FROM_RELEASE="$RELEASE_0_3" "$here/test_upgrade.sh"
-check "a rolling upgrade from 0.4.0" env FROM_RELEASE="$RELEASE_0_4" "$here/test_upgrade.sh"
-check "a stack of 0.2.0 keeps its tasks and gets a history" env FROM_RELEASE="$RELEASE_0_2" "$here/test_released.sh"
-check "a stack of 0.3.0 keeps its tasks and its history" env FROM_RELEASE="$RELEASE_0_3" "$here/test_released.sh"
-check "a stack of 0.4.0 keeps its tasks and its history" env FROM_RELEASE="$RELEASE_0_4" "$here/test_released.sh"
-check "the shop takes orders through an upgrade from 0.3.0" env FROM_RELEASE="$RELEASE_0_3" LAB_PATIENT=1 "$here/test_shop.sh"
-check "the shop takes orders through an upgrade from 0.4.0" env FROM_RELEASE="$RELEASE_0_4" LAB_PATIENT=1 "$here/test_shop.sh"
-check "the values and exit statuses of 0.3.0 hold" env FROM_RELEASE="$RELEASE_0_3" LAB_PATIENT=1 "$here/test_interface_values.sh"
-check "the values and exit statuses of 0.4.0 hold" env FROM_RELEASE="$RELEASE_0_4" LAB_PATIENT=1 "$here/test_interface_values.sh"
-check "agents of 0.4.0 send and take single layers" env FROM_RELEASE="$RELEASE_0_4" LAB_PATIENT=1 "$here/test_image_layers.sh"
+# from TEST MINOR...: runs the test from each of the releases 0.MINOR.0.
+from() {
+    local minor release
+    for minor in "${@:2}"; do
+        release=RELEASE_0_$minor
+        check "$1 from 0.$minor.0" env FROM_RELEASE="${!release}" "$here/$1"
+    done
+}
+
+from test_upgrade.sh 1 2 3 4 5
+from test_released.sh 2 3 4 5
+export LAB_PATIENT=1
+from test_shop.sh 3 4 5
+from test_interface_values.sh 3 4 5
+from test_image_layers.sh 4 5
 finish

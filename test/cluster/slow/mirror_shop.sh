@@ -202,7 +202,7 @@ begin_with_release() {
 }
 
 level() { ctl info --format '{{.Swarm.Cluster.FeatureLevel}}'; }
-level_exceeds() { [ "$(level)" -gt "$1" ]; }
+level_is_newest() { grep "LEVEL_NEWEST = LEVEL_$(level)," "$here/../../common/model/level.h"; }
 containers_and_mirror() { lab containers | sort && mirror_identity && active; }
 
 # explain_orders SINCE: prints the logs along an order's way, without the orders that succeeded.
@@ -218,13 +218,13 @@ explain_orders() {
 
 # The active host is second, so that the mirror's two hosts differ in their versions for a while.
 part_upgrade() {
-    local host before former_level began hosts=("$(second)" "$(active)")
+    local host before began hosts=("$(second)" "$(active)")
     hosts+=("$(others "${hosts[0]}" | grep -vxF "${hosts[1]}")")
-    before=$(containers_and_mirror) && former_level=$(level) && began=$(date -u +%FT%TZ) && : >"$work/orders.failed" || return
+    before=$(containers_and_mirror) && began=$(date -u +%FT%TZ) && : >"$work/orders.failed" || return
     for host in "${hosts[@]}"; do
         check "$host is upgraded ($(roles))" lab exec "$host" dpkg -i "$package" </dev/null && is_whole || return
     done
-    eventually 30 "the feature level rises" level_exceeds "$former_level" && is_whole || return
+    eventually 30 "the cluster has the newest feature level" level_is_newest && is_whole || return
     check "the new client deploys the same files" up --scale front=2 --no-build && is_whole || return
     same "the containers and the mirror are the same" "$before" "$(containers_and_mirror)"
     prints_nothing "no order has failed" cat "$work/orders.failed" || { explain_orders "$began"; return 1; }
