@@ -270,7 +270,7 @@ rm -rf .git
 
 # ---- .ci/run and make check-all, with programs that only note their start and their end -------------
 
-mkdir -p .ci build/release deploy test/{platforms,fuzz,torture,vm}
+mkdir -p .ci build/release deploy test/{platforms,fuzz,search,torture,vm}
 for file in .ci/run test/{check,gate,check_all,platforms/run}.sh; do cp "$here/../../$file" "$file"; done
 cat >bin/make <<'END'
 #!/bin/bash
