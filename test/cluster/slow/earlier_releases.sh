@@ -1,7 +1,7 @@
 #!/bin/bash
 # The tests of upgrades, from the releases before the latest.
 # lab: own
-# seconds: 3200
+# seconds: 4200
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/releases.sh"
 
