@@ -19,14 +19,18 @@ static const Skep__Fitness *fitness_of(const struct pass *p, const Skep__Task *t
     return store_node(p->env->store, t->node_id)->fitness;
 }
 
+static bool can_stop(const Skep__Fitness *f)
+{
+    return f->fault != HOST_CHECK(ENGINE) && f->fault != HOST_CHECK(DISK);
+}
+
 /* A task that normally stops first may overlap only with a working engine, which ends it as soon as
  * its successor serves. */
 bool unfit_lets_go(const struct pass *p, const Skep__Task *t)
 {
     return may_leave(p, t) && !settings_forbid_overlap(p) &&
            (settings_allow_overlap(p) ||
-            (fitness_of(p, t)->fault != HOST_CHECK(ENGINE) &&
-             fitness_of(p, t)->fault != HOST_CHECK(DISK) &&
+            (can_stop(fitness_of(p, t)) &&
              !fitness_writes_remotely(p->env->store, service_spec_of(p, t), t->node_id)));
 }
 
@@ -48,5 +52,5 @@ bool unfit_loses(const struct pass *p, const Skep__Task *t)
         f->since > p->env->wall_ns ||
         (r != NULL && r->condition == SKEP__RESTART_CONDITION__RESTART_NONE && !r->may_exit))
         return false;
-    return !task_may_answer(t) || (!t->status->last_resort && !unfit_lets_go(p, t));
+    return !task_may_answer(t) || (!t->status->last_resort && !unfit_lets_go(p, t) && can_stop(f));
 }
