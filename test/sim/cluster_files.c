@@ -148,7 +148,8 @@ static int check_references(const struct store *s, const Skep__Service *service,
     return 0;
 }
 
-/* An automatic rollback may undo an operator's own step back, so the previous spec is allowed. */
+/* An automatic rollback may undo an operator's own step back, so the previous spec is allowed
+ * (docs/reference/secrets.md, "A rollback brings back the version"). */
 static int check_direction(const struct store *s, const Skep__Service *from,
                            const Skep__Service *to, struct err *e)
 {

@@ -182,6 +182,20 @@ static void disturb(struct life *l, struct trial *t)
     }
 }
 
+/* Only a version that may have started on its volume stays (docs/reference/protected-projects.md,
+ * "What a rollback leaves"). */
+static bool may_have_written(struct life *l, const struct member *m)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it)) {
+        if (t->node_id[0] != '\0' && t->status->state != TASK(REJECTED) &&
+            release_of(life_spec_of(l, t)) == l->release)
+            return m->has_volume;
+    }
+    return false;
+}
+
 static void check_taken_back(struct life *l, const struct trial *t, const Skep__Release *r)
 {
     bool data_stays = false;
@@ -194,7 +208,7 @@ static void check_taken_back(struct life *l, const struct trial *t, const Skep__
             release_of(life_service(l, m)->spec) == t->before[m->role])
             continue;
         data_stays = true;
-        if (!m->has_volume)
+        if (!may_have_written(l, m))
             life_break(l, "G2 stays: %s is not taken back, although %s", m->name, r->reason);
     }
     if (data_stays != (r->state == VERDICT(FAILED)))
@@ -234,6 +248,7 @@ static bool try_release(struct life *l, struct trial *t, bool repairs)
                    : t->host_failed ? "host"
                                     : "good",
                    l->release, r->reason);
+    /* A host's failure ends the watch (docs/reference/protected-projects.md). */
     if (t->culprit == NULL || t->host_failed)
         return !t->host_failed;
     check_taken_back(l, t, r);

@@ -230,7 +230,8 @@ static bool serves_on(const struct life *l, const struct member *m, unsigned hos
            !service_joins_ingress(s->spec) && count_up(l, m, FLAG(host)) > 0;
 }
 
-/* No member of a cycle of affinities can go first. A replacement waits for its dependency. */
+/* No member of a cycle of affinities can go first. A replacement waits for its dependency. See
+ * docs/reference/unfit-hosts.md, "When nothing moves", and services.md, "Dependencies". */
 static bool is_tied(const struct life *l, const struct member *m, unsigned host)
 {
     uint64_t awaited = FLAG(m->role);
@@ -259,7 +260,7 @@ static void check_served(struct life *l, unsigned host, Skep__HostCheck__Kind ki
 
     for (const struct member *m = l->members; m < l->members + ROLES; m++)
         has_tied |= count_up(l, m, FLAG(host)) > 0 && is_tied(l, m, host);
-    /* Such a host may be the only one that can serve its site. */
+    /* Such a host may be the only one that can serve its site (docs/reference/unfit-hosts.md). */
     const bool spared = cut && has_tied && !node_unfit_for_tasks(node);
 
     if (!spared &&

@@ -112,7 +112,7 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
     /* Another secret does not make a failed image worth another attempt. */
     if (from != NULL && l->intent == ROTATES)
         v->failed = had_failed && !has_proven(m, v->release);
-    /* As in Compose, nobody waits for a service without replicas. */
+    /* As in Compose, nobody waits for a service without replicas (docs/reference/services.md). */
     if (is_replicated(to->spec) && to->spec->replicated->replicas == 0)
         m->worked |= FLAG(v->release);
     /* After a rollback, the next one undoes a scaling rather than bring the rejected release back.
@@ -169,16 +169,18 @@ static void check_gain(struct life *l, struct member *m, const Skep__Task *t,
         return; /* a version is restarted in the slots that its update has reached */
     const Skep__Service *s = life_service(l, m);
 
+    /* A new replica cannot get the proven version if its secret is destroyed, or if a failed one
+     * may have written to its volume in a protected stack (docs/reference/updates.md, "Rolling
+     * updates"). */
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
         lacks_secret(l, version_of(m, s->previous_spec)))
-        return; /* the operator has destroyed what the proven version needs */
-    /* In a protected stack, the former version must not start on what a failed one has written. */
+        return;
     if (v->failed && !(m->has_volume && l->releases.judge != NULL))
         life_break(l, "U1 failed: a failed version of %s gains task %.6s", m->name, t->id);
     if (v->canaries > 0 && (uint64_t)__builtin_popcountll(wanted) > v->canaries)
         life_break(l, "U1 canary: an unpromoted version of %s gains task %.6s", m->name, t->id);
     if (state_of(s) == UPDATE(ROLLBACK_STARTED) && v == version_of(m, s->spec))
-        return; /* a rollback moves a slot as soon as that needs a task */
+        return; /* a rollback may give a replica another revision (docs/concepts/tasks.md) */
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED || t->move != NULL)
         life_break(l, "U1 slot: task %.6s of %s changes its slot's version", t->id, m->name);
 }
