@@ -7,6 +7,7 @@
 #include "common/model/task.h"
 #include "managerd/model/failed_start.h"
 #include "managerd/model/protected.h"
+#include "managerd/model/release.h"
 #include "managerd/store/each.h"
 
 bool way_back_same_version(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
@@ -87,6 +88,26 @@ bool way_back_may_have_started(const Skep__Task *t)
     return task_state(t) != SKEP__TASK_STATE__TASK_REJECTED && !start_has_failed(t);
 }
 
+/* Returns the last completed revision if later failures or scaling have removed all its tasks, so
+ * that none can tell whether it has run. */
+static const Skep__Revision *completed_without_tasks(const struct store *s,
+                                                     const Skep__Service *service)
+{
+    const Skep__Revision *last = release_completed_by(s, service, UINT64_MAX);
+    struct store_iter it;
+
+    if (last == NULL || service_is_job(last->spec))
+        return NULL;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const Skep__Revision *r = store_task_revision(s, t);
+
+        if (r != NULL && way_back_same_version(last->spec, r->spec))
+            return NULL;
+    }
+    return last;
+}
+
 const char *way_back_written_path(const struct store *s, const Skep__Service *service,
                                   const Skep__ServiceSpec *former, uint64_t since)
 {
@@ -105,7 +126,12 @@ const char *way_back_written_path(const struct store *s, const Skep__Service *se
             !is_cache(r->spec, SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET))
             return (t->n_volumes > 0 ? t->volumes : t->status->volumes)[0]->key;
     }
-    return NULL;
+    const Skep__Revision *last = completed_without_tasks(s, service);
+
+    return former != NULL && last != NULL && last->spec_version > since &&
+                   !way_back_same_version(former, last->spec)
+               ? way_back_data_path(last->spec)
+               : NULL;
 }
 
 bool way_back_is_closed(const struct store *s, const Skep__Service *service)

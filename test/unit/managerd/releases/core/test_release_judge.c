@@ -603,3 +603,28 @@ TEST(a_migration_whose_former_version_never_started_stays)
     ends_as(RELEASE(TAKEN_BACK), "requests");
     has_image("migrate", "exit-1:3");
 }
+
+TEST(a_version_has_written_although_its_tasks_have_left_the_history)
+{
+    send("db", "db:1", DATA "data");
+    ends_as(RELEASE(PASSED), "");
+    send("db", "db:2", DATA "data");
+    visit(10);
+    send("db", "db:2", DATA "data replicated.replicas=0");
+    visit(3);
+    send("worker", "reject:2", "");
+    ends_as(RELEASE(FAILED), "worker");
+    has_image("db", "db:2");
+}
+
+TEST(a_take_back_spreads_no_canary_when_the_history_has_only_canaries)
+{
+    protect(false);
+    for (int i = 2; i <= 2 + REVISIONS_KEPT; i++)
+        send("web", arena_printf(&arena, "web:%d", i), WEB " update.canary=1");
+    visit(10);
+    protect(true);
+    send("web", "reject:20", WEB);
+    ends_as(RELEASE(TAKEN_BACK), "web");
+    has_image("web", "web:1");
+}
