@@ -169,13 +169,12 @@ static void check_gain(struct life *l, struct member *m, const Skep__Task *t,
         return; /* a version is restarted in the slots that its update has reached */
     const Skep__Service *s = life_service(l, m);
 
-    /* A new replica cannot get the proven version if its secret is destroyed, or if a failed one
-     * may have written to its volume in a protected stack (docs/reference/updates.md, "Rolling
-     * updates"). */
+    /* A new replica cannot get the proven version if its secret is destroyed, nor in a protected
+     * stack if it has a volume or is a migration (docs/reference/updates.md, "Rolling updates"). */
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
         lacks_secret(l, version_of(m, s->previous_spec)))
         return;
-    if (v->failed && !(m->has_volume && l->releases.judge != NULL))
+    if (v->failed && !((m->has_volume || m->role == MIGRATE) && l->releases.judge != NULL))
         life_break(l, "U1 failed: a failed version of %s gains task %.6s", m->name, t->id);
     if (v->canaries > 0 && (uint64_t)__builtin_popcountll(wanted) > v->canaries)
         life_break(l, "U1 canary: an unpromoted version of %s gains task %.6s", m->name, t->id);

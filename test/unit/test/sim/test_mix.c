@@ -78,6 +78,37 @@ TEST_LOOP(bad_releases_are_taken_back, 0, 3)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST_LOOP(seeds_with_unfit_hosts_that_have_failed_pass, 0, 5)
+{
+    static const uint64_t seeds[] = {
+        1629,  /* tasks follow a single replica that stays on a broken disk */
+        2635,  /* a successor waits for its dependency beyond the progress deadline */
+        2843,  /* a failover parts a task's volumes while one is to leave the mirror */
+        4264,  /* a failed image is sent again, and its rotation is undone */
+        31175, /* a worker is unready under a hanging engine */
+    };
+
+    ck_assert_str_eq(mix_run_unfit(seeds[_i], NULL).broken, "");
+}
+
+TEST_LOOP(seeds_with_releases_that_have_failed_pass, 0, 14)
+{
+    static const uint64_t seeds[] = {
+        2800,  3941,         /* a migration fails just before its dependency goes */
+        3440,  3940,         /* a paused release is sent again */
+        3954,                /* a replica crashes during the take-back */
+        4445,                /* a job returns to the former secret */
+        30193, 31586, 31741, /* a take-back overtakes an operator's update */
+        31474,               /* it overtakes a new task */
+        30914,               /* a migration's former version has never started */
+        33030,               /* the tasks that have written leave the history */
+        34545,               /* a failed migration is stopped and started */
+        35280,               /* the last completed version leaves the history */
+    };
+
+    ck_assert_str_eq(mix_run_releases(seeds[_i], NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
