@@ -89,7 +89,7 @@ bool mirror_goes_by_name(const struct control_env *env, const Skep__Mirror *m)
     const Skep__MirrorSide *active = m != NULL ? mirror_active_side(m) : NULL;
 
     return mirrors_may_hide_data(env->core->store, m) ||
-           (active != NULL && active->went_back != NULL &&
+           (active != NULL && (active->went_back != NULL || (m->formatted && !active->whole)) &&
             mirrors_volumes_of(env->arena, env->core->store, m, false).count == 0);
 }
 
