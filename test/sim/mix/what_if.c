@@ -80,7 +80,13 @@ static bool is_comparable(struct life *l, const char *lost)
         if (stays_unready(l, t) && strcmp(t->node_id, lost) != 0)
             return false;
     }
-    /* The report that a side has caught up may be on its way. */
+    /* The report that a move has copied everything, or that a side has caught up, may be on its
+     * way. */
+    EACH_OBJECT (Skep__Volume, v, w->store, SKEP__KIND__KIND_VOLUME) {
+        if (volume_moving(v) != NULL && !volume_is_change_of_sides(v->operation) &&
+            strcmp(v->holder->node_id, lost) == 0)
+            return false;
+    }
     EACH_OBJECT (Skep__Mirror, m, w->store, SKEP__KIND__KIND_MIRROR) {
         for (size_t i = 0; i < m->n_sides; i++) {
             if (!mirror_side_is_current(m->sides[i]) &&
@@ -183,6 +189,10 @@ static int check_volume(const struct question *q, const struct data_loss *loss,
     struct data_facts d = m != NULL ? mirrors_facts(q->before, m) : (struct data_facts){ 0 };
 
     if (now == NULL || v->n_claims == 0 || strcmp(v->holder->node_id, q->node_id) != 0)
+        return 0;
+    /* "The mirror still goes there" (docs/reference/volumes.md); L1 judges whether its tasks wait.
+     */
+    if (m != NULL && mirror_safety_of(m, d.active, d.second) == MIRROR_NO_FAILOVER)
         return 0;
     d.volume = v;
     const enum data_fate fate = data_fate_of(&d, loss);
