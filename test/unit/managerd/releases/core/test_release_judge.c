@@ -400,7 +400,7 @@ TEST(a_start_on_the_data_outlasts_the_history_of_tasks)
     send("db", "db:1", DATA "data");
     ends_as(RELEASE(PASSED), "");
     send("db", "db:2", DATA "data");
-    visit(10);
+    visit(2); /* its update has not completed, so only its task tells */
     struct store_iter it;
     const struct id writer =
         id_from_str(store_service_tasks(w->store, world_service(w, "db")->id, &it)->id);
