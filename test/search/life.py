@@ -35,6 +35,7 @@ class Scene:
     least_s: int = 3  # for which it is watched, because its effect may come late
     return_s: int = RETURN_S
     last_event: float = 0  # the time of the latest command or fault
+    last_fault: float = 0  # what visitors got before it says nothing about Skep's reaction
     failed_command: str = ''  # what that has printed
     entries_to_keep: set = None  # in the database's store, if the loss of its others was announced
     mends: list = field(default_factory=list)
@@ -224,8 +225,8 @@ class Life(Steps):
         limit_s = (WATCH_S if is_broken and not scene.promise else scene.return_s) + self.main.files.start
         if self.wait(limit_s - scene.least_s, self.are_served):
             return True
-        self.fail('no harm', judge.made_worse(self.requests(scene.began - 10), self.story(), scene.last_event,
-                                              time.time()))
+        requests = self.requests(scene.last_fault or scene.began - 10)
+        self.fail('no harm', judge.made_worse(requests, self.story(), scene.last_event, time.time()))
         if scene.promise and judge.failures(recent := self.requests(time.time() - 20)):
             self.fail('promises', f'{scene.promise}, but {limit_s} s later {judge.describe(recent)}')
         return False

@@ -288,6 +288,7 @@ class Steps:
                     self.fail('no harm', f'{PROVIDER_RETURN_S} s after the provider is back, {judge.describe(late)}')
 
         self.visitors.provider_works, self.scene.last_event = False, time.time()
+        self.scene.last_fault = time.time()
         if int(seconds) < 45:
             time.sleep(int(seconds))
             mend()
@@ -356,6 +357,7 @@ class Steps:
             self.lab.fault('cause', *words)
         except Stuck as error:  # as when it needs a task on that host
             self.log(f'The fault has not happened, or only in part: {error}')
+        scene.last_fault = time.time()
 
         def mend():
             self.lab.fault('mend', *words)
