@@ -170,6 +170,16 @@ static void check_problems(struct life *l)
     }
 }
 
+/* A failed release leaves a service with data paused until the operator goes on with it
+ * (docs/reference/protected-projects.md, "What a rollback leaves"). */
+static void resume_paused(struct life *l)
+{
+    for (const struct member *m = l->members; m < l->members + MIGRATE; m++) {
+        if (life_service(l, m) != NULL && state_of(life_service(l, m)) == UPDATE(PAUSED))
+            (void)mix_send(l, mix_copy_spec(l, m)); /* convergence checks the result */
+    }
+}
+
 void mix_await_convergence(struct life *l)
 {
     struct err e;
@@ -183,6 +193,8 @@ void mix_await_convergence(struct life *l)
             disks_print(l->disks, l->trace);
         if (ms >= CALM_MS)
             life_break(l, "%s", e.message);
+        if (l->releases.judge != NULL && !l->repaired && ms == CALM_MS / 2)
+            resume_paused(l);
         /* An accident is not over until the operator has done what the messages say. */
         if (l->has_accident && ms % ADVICE_MS == 0)
             mix_follow_advice(l);
