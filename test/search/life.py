@@ -50,7 +50,7 @@ class Life(Steps):
         self.failures, self.commands = [], []
         self.number, self.visitors = 0, None
         self.is_closed = True  # the team has taken the project down
-        self.lasting_problems = set()
+        self.lasting_problems, self.worked_at = set(), 0
 
     def fail(self, rule, text):
         if text:
@@ -89,7 +89,9 @@ class Life(Steps):
 
     def site_works(self):
         """The team tries its site, often enough to reach every replica."""
-        return all(self.visitors.visit().ok for _ in range(6))
+        if works := all(self.visitors.visit().ok for _ in range(6)):
+            self.worked_at = time.time()
+        return works
 
     def problems(self):
         [status] = self.laptop.ask('status')
@@ -108,7 +110,7 @@ class Life(Steps):
     def watch_status(self):
         """Runs beside the steps, and asks once in each outage of half a minute."""
         def is_outage():
-            recent = self.visitors.requests[-400:]
+            recent = judge.between(self.visitors.requests[-400:], self.worked_at)
             return not self.is_closed and judge.have_failed_for(recent, 30 * self.lab.patience, time.time())
 
         while not self.visitors.ended.wait(1):
