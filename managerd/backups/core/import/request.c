@@ -138,13 +138,15 @@ static int choose_backup(const struct store *s, struct recovery_source *source, 
         catalog_choose(c, earlier->until_id, 0, &source->first, e) == 0)
         return 0;
     const Skep__BackupSnapshot *state = recovery_import_step(earlier)->snapshot;
+
+    source->first = c->snapshot_count;
     int rc = catalog_choose(c, "", state->taken_at, &source->first, e);
 
-    /* A backup from before that state counts even if a wrong clock has dated it years back. */
-    while (rc == 0 && source->first > 0 && c->snapshots[source->first - 1]->sequence != 0 &&
+    /* A backup from before that state counts even if a wrong clock has dated it otherwise. */
+    while (source->first > 0 && c->snapshots[source->first - 1]->sequence != 0 &&
            c->snapshots[source->first - 1]->sequence <= state->sequence)
         source->first--;
-    return rc;
+    return source->first < c->snapshot_count ? 0 : rc;
 }
 
 static bool may_have_stack(const struct catalog *c, const Skep__BackupSnapshot *state,

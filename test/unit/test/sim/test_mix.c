@@ -110,6 +110,13 @@ TEST_LOOP(seeds_with_releases_that_have_failed_pass, 0, 14)
     ck_assert_str_eq(mix_run_releases(seeds[_i], NULL).broken, "");
 }
 
+TEST(a_repeated_recovery_finds_backups_that_are_dated_ahead)
+{
+    const struct mix_result result = mix_run_months(201932, NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
