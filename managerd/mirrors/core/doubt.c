@@ -237,22 +237,13 @@ static void make_way(const struct look *l, const Skep__Mirror *old, struct store
     }
 }
 
-/* The cluster's generation is the second of the restore. */
-static bool is_from_backup(const struct store *s, const Skep__Mirror *m)
-{
-    return (uint64_t)(m->meta->created_at / TEXT_NS_PER_S) < store_cluster(s)->generation;
-}
-
-/* A mirror from the backup that still has a disk keeps its name. The identities of the volumes then
- * tell which of the two has the later data. */
 static bool take_in(struct look *l, const Skep__MirrorAssignment *as, struct store_tx *tx)
 {
     const struct store *s = l->env->store;
     const Skep__Mirror *namesake =
         (const Skep__Mirror *)store_find_name(s, SKEP__KIND__KIND_MIRROR, as->name);
 
-    if (namesake != NULL &&
-        (doubt_applies(s, namesake) || (namesake->formatted && !is_from_backup(s, namesake))))
+    if (namesake != NULL && (namesake->formatted || doubt_applies(s, namesake)))
         return false;
     l->m = mirrors_draft(l->arena, as->name, 0);
     l->m->id = as->id;
@@ -261,9 +252,7 @@ static bool take_in(struct look *l, const Skep__MirrorAssignment *as, struct sto
     l->m->in_doubt = true;
     mirrors_set_label(l->arena, l->m, MIRRORS_UNLISTED, true);
     mirrors_set_label(l->arena, l->m, MIRRORS_UNOWNED, true);
-    if (namesake != NULL && namesake->formatted)
-        l->m->spec->annotations->name = mirrors_retired_name(l->arena, l->m);
-    else if (namesake != NULL)
+    if (namesake != NULL)
         make_way(l, namesake, tx);
     store_tx_create(tx, &l->m->base);
     return true;

@@ -89,26 +89,13 @@ static bool has_expired(struct run *r, const Skep__Volume *v, const Skep__Volume
            run_reached(r, r->env->now_ms + (uint64_t)left_ms);
 }
 
-/* A move that has failed in its last step leaves a complete copy for the next attempt. That must
- * not keep a mirror which the services no longer ask for, as long as the holder has the data. */
-static bool only_keeps_mirror(const struct store *s, const Skep__Volume *v,
-                              const Skep__VolumeCopy *c)
-{
-    if (c->role != VOLUME_ROLE(MOVED_AWAY) || c->mirror_id[0] == '\0' || c->removing ||
-        strcmp(c->mirror_id, v->mirror_id) == 0 || volume_moving(v) != NULL)
-        return false;
-    return !volume_is_missing(v) && node_is_ready(store_node(s, v->holder->node_id)) &&
-           volume_settings_of(s, v).in_use &&
-           mirrors_named(s, mirrors_name_of_volume(s, v)) != mirrors_get(s, c->mirror_id);
-}
-
 void copies_advance(struct run *r, const Skep__Volume *v)
 {
     Skep__Volume *draft = NULL;
 
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
-        bool expired = has_expired(r, v, c) || only_keeps_mirror(r->env->store, v, c);
+        bool expired = has_expired(r, v, c);
         /* Restored managers can have a copy on a mirror that was deleted after their backup. */
         bool vanished = c->mirror_id[0] != '\0' && mirrors_get(r->env->store, c->mirror_id) == NULL;
 

@@ -35,17 +35,15 @@ TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 12)
     ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 14)
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 12)
 {
     static const uint64_t seeds[] = {
         1430,  3223,  30526, /* a snapshot brings back a volume that has left the mirror */
         4435,         /* restored managers find the data on another mirror of the same host */
-        1493,         /* they find two mirrors of one name */
         32487, 33203, /* they find an earlier state of a claimed volume */
         1856,         /* a volume of the host hides the one that is to be marked */
         4474,         /* a resumed host serves old data before its verdict */
         4192,         /* the task that a drained one follows fails over */
-        5336,         /* a failed move leaves a copy on a mirror that is then given up */
         31505, 33040, /* a comparison moves a mirror while a plan comes true */
         36664,        /* a mirror loses its only disk before it has a volume */
     };
