@@ -72,8 +72,10 @@ static bool takes_place(struct pass *p, const struct slot *s)
         return true;
     if (t == NULL || t->move == NULL || !task_is_wanted(t) || task_has_ended(t))
         return false;
-    if (!task_serves(t))
+    if (!task_serves(t) && t->running_at == 0)
         return !is_stuck(p, t);
+    if (!task_serves(t)) /* its move may be long over */
+        return !pass_waited(p, t->meta->created_at, deadline_of(p, settings_of_update(p)));
     return !pass_elapsed(p, t->running_at, settings_of_update(p)->delay);
 }
 
