@@ -9,6 +9,7 @@
 #include "managerd/model/protected.h"
 #include "managerd/model/release.h"
 #include "managerd/store/each.h"
+#include "managerd/store/revisions.h"
 
 bool way_back_same_version(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
@@ -88,6 +89,25 @@ bool way_back_may_have_started(const Skep__Task *t)
     return task_state(t) != SKEP__TASK_STATE__TASK_REJECTED && !start_has_failed(t);
 }
 
+static bool has_had_replicas(const struct store *s, const Skep__Service *service,
+                             const Skep__ServiceSpec *version)
+{
+    const Skep__History *h = revisions_of_service(s, service->id);
+
+    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
+        const Skep__HistoryEntry *entry = h->entries[i];
+        const Skep__Revision *r =
+            entry->n_members > 0 ? store_revision(s, service->id, entry->members[0]->spec_version)
+                                 : NULL;
+
+        if (r != NULL && way_back_same_version(version, r->spec) &&
+            (r->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
+             r->spec->replicated->replicas > 0))
+            return true;
+    }
+    return false;
+}
+
 /* Returns the last completed revision if later failures or scaling have removed all its tasks, so
  * that none can tell whether it has run. */
 static const Skep__Revision *completed_without_tasks(const struct store *s,
@@ -96,7 +116,7 @@ static const Skep__Revision *completed_without_tasks(const struct store *s,
     const Skep__Revision *last = release_completed_by(s, service, UINT64_MAX);
     struct store_iter it;
 
-    if (last == NULL || service_is_job(last->spec))
+    if (last == NULL || service_is_job(last->spec) || !has_had_replicas(s, service, last->spec))
         return NULL;
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {

@@ -617,6 +617,16 @@ TEST(a_version_has_written_although_its_tasks_have_left_the_history)
     has_image("db", "db:2");
 }
 
+TEST(a_version_that_never_had_replicas_has_not_written)
+{
+    send("db", "db:1", DATA "data replicated.replicas=0");
+    visit(40);
+    send("db", "db:2", DATA "data replicated.replicas=0");
+    send("worker", "reject:2", "");
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    has_image("db", "db:1");
+}
+
 TEST(a_take_back_spreads_no_canary_when_the_history_has_only_canaries)
 {
     protect(false);
