@@ -213,14 +213,16 @@ def invented_event(requests, entries, since, troubled_hosts):
 # ---- silence ----
 
 def silence(result, patience=1):
-    """A pause is explained if the line before it says what goes on, such as "waiting for" or "copying"."""
+    """A pause is explained if the last line says what goes on, or the latest about some subject: "api: starting"."""
     said, since = '', result.began
     for moment, text in [*result.parts, (result.ended, '')]:
-        last = ([''] + said.strip().splitlines())[-1]
-        if moment - since >= SILENCE_S * patience and not WAITS.search(last):
-            return f'"{result}" said nothing for {moment - since:.0f} s after {last!r}'
+        if moment - since >= SILENCE_S * patience:
+            last = said.strip().rpartition('\n')[2]
+            states = dict(re.findall(r'^([\w.-]+): (.*)', said, re.MULTILINE))
+            if not any(map(WAITS.search, [last, *states.values()])):
+                return f'"{result}" said nothing for {moment - since:.0f} s after {last!r}'
         if text.strip():
-            said, since = said[-500:] + text, moment
+            said, since = said + text, moment
 
 
 # ---- two releases ----

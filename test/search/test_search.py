@@ -93,9 +93,9 @@ class Rules(unittest.TestCase):
         self.assertIsNone(judge.invented_event(traffic((20, '500')), [failed], T, set()))
 
     def test_silence(self):
-        self.assertIn('31 s', judge.silence(printed((1, 'db: running\n'), (20, '\n'), ended=32)))
+        self.assertIn('31 s', judge.silence(printed((1, 'db: starting\ndb: running\n'), (20, '\n'), ended=32)))
         self.assertIn('40 s', judge.silence(printed((40, 'Done.\n'), ended=40)))
-        self.assertIsNone(judge.silence(printed((1, 'api: waiting for db\n'), ended=90)))
+        self.assertIsNone(judge.silence(printed((1, 'api: starting\ndb: running\n'), ended=90)))
         self.assertIsNone(judge.silence(printed((1, 'a\n'), (29, 'b\n'), ended=58)))
 
     def test_releases_differ_only_in_what_scripts_notice(self):
