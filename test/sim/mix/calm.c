@@ -170,11 +170,11 @@ static void check_problems(struct life *l)
     }
 }
 
-/* A failed release leaves a service with data paused until the operator goes on with it
- * (docs/reference/protected-projects.md, "What a rollback leaves"). */
+/* A failed release leaves what it cannot take back paused until the operator goes on with it
+ * (docs/reference/protected-projects.md). */
 static void resume_paused(struct life *l)
 {
-    for (const struct member *m = l->members; m < l->members + MIGRATE; m++) {
+    for (const struct member *m = l->members; m < l->members + LONE; m++) {
         if (life_service(l, m) != NULL && state_of(life_service(l, m)) == UPDATE(PAUSED))
             (void)mix_send(l, mix_copy_spec(l, m)); /* convergence checks the result */
     }
