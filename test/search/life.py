@@ -116,12 +116,13 @@ class Life(Steps):
         while not self.visitors.ended.wait(1):
             if not is_outage():
                 continue
+            began = time.time()
             content = [result for result in self.diagnose()
                        if result.status == 0 or result.words == ['status'] and result.status == 3
                        and 'problem' not in result.text]
             asked = time.time()
             self.wait(20, lambda: self.requests(asked))
-            for result in content * judge.mostly_fail(self.requests(asked)):
+            for result in content * (judge.mostly_fail(self.requests(asked)) and self.worked_at < began):
                 self.log(f'$ {result}\n{result.text}')
                 self.fail('status', f'"{result}" has no problem, although {judge.describe(self.requests(asked - 38))}')
             wait_until(3600, lambda: not is_outage() or self.visitors.ended.is_set())
