@@ -166,7 +166,8 @@ static void pass_night(struct site *s)
 {
     site_work(s);
     s->world.now_ms += (uint64_t)(DAY_NS / TEXT_NS_PER_MS);
-    s->world.wall_ns = s->m->now_ns + s->wrong_days * DAY_NS;
+    /* A real clock that is set back never repeats a stored time to the nanosecond. */
+    s->world.wall_ns = s->m->now_ns + s->wrong_days * DAY_NS + s->m->night;
     world_run_ms(&s->world, 1000);
     await_runs(s);
     rules_after_night(s);

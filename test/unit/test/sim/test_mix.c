@@ -115,6 +115,13 @@ TEST(a_repeated_recovery_finds_backups_that_are_dated_ahead)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST(an_update_completes_on_a_day_that_the_clock_repeats)
+{
+    const struct mix_result result = mix_run(UINT64_C(9007199254739407), NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(what_if_lets_a_task_follow_its_data_to_an_unfit_host)
 {
     const struct mix_result result = mix_run_unfit(330313, NULL);
