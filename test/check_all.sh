@@ -20,6 +20,8 @@ part "more seeds" build/release/sim --seeds 101..5000 -j"$jobs"
 part "more mix" build/release/mix --seeds 501..5000 -j"$jobs"
 part "mix mirrors" build/release/mix --mirrors --seeds 301..1000 -j"$jobs"
 part "mix releases" build/release/mix --releases --seeds 51..150 -j"$jobs"
+part "mix joined" build/release/mix --seeds 200001..202000 -j"$jobs"
+part "mix unfit" build/release/mix --unfit --seeds 430001..430700 -j"$jobs"
 part macos test/platforms/macos.sh
 parts_of test/platforms/mbedtls4.sh build
 wait

@@ -17,6 +17,7 @@ part "fuzz corpus" make -s fuzz-corpus
 part "search rules" test/search/test_search.py
 part "mix mirrors" build/release/mix --mirrors --seeds 1..300
 part "mix releases" build/release/mix --releases --seeds 1..50
+part "mix joined" build/release/mix --seeds 200001..200600
 wait
 part gate test/cluster/run.sh gate
 summary

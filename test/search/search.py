@@ -40,7 +40,7 @@ def read_known():
 
 def report(failure, command):
     """Prints a failure with the command that repeats it, and returns whether it is new."""
-    name = next((name for name, pattern in read_known() if pattern.search(failure)), None)
+    name = next((name for name, pattern in read_known() if pattern.search(f'{failure} {command}')), None)
     print(f'  {f"known ({name})" if name else "FAILED"}  {failure}\n          {command}', flush=True)
     return not name
 

@@ -1,5 +1,4 @@
 /* mix [--months|--mirrors|--unfit|--releases] --seed S | --seeds A..B [-jN]
- * mix --list FILE [-jN]: each line of the file is "[--MODE] SEED", and "#" begins a comment.
  * Exit status: 0 all passed, 1 a seed failed or two features never met, 2 usage. */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -118,7 +117,7 @@ static void report_answers(const struct search *s)
 }
 
 /* Prints and forgets the failures of the rule that this result names. Returns their number. */
-static uint64_t report_rule(struct search *s, uint64_t at, bool names_kind)
+static uint64_t report_rule(struct search *s, uint64_t at)
 {
     const struct mix_result first = s->runs[at].result;
     size_t size = strcspn(first.broken, ":");
@@ -128,10 +127,7 @@ static uint64_t report_rule(struct search *s, uint64_t at, bool names_kind)
         if (strncmp(r->result.broken, first.broken, size + 1) != 0)
             continue;
         count++;
-        printf("  seed %" PRIu64 ": %s", r->seed, r->result.broken);
-        if (names_kind && r->kind->option != NULL)
-            printf(" (%s)", r->kind->option);
-        printf("\n");
+        printf("  seed %" PRIu64 ": %s\n", r->seed, r->result.broken);
         r->result.broken[0] = '\0';
     }
     printf("FAILED %.*s in %" PRIu64 " seeds\n", (int)size, first.broken, count);
@@ -174,42 +170,6 @@ static bool add_range(struct search *s, const struct kind *kind, const char *tex
     return true;
 }
 
-static bool add_line(struct search *s, char *line)
-{
-    static const char blanks[] = " \t\r\n";
-    char *rest;
-
-    line[strcspn(line, "#")] = '\0';
-    const char *word = strtok_r(line, blanks, &rest);
-    const struct kind *kind = find_kind(word);
-
-    if (word == NULL)
-        return true;
-    if (kind->option != NULL)
-        word = strtok_r(NULL, blanks, &rest);
-    return add_range(s, kind, word, false) && strtok_r(NULL, blanks, &rest) == NULL;
-}
-
-static bool add_list(struct search *s, const char *path)
-{
-    FILE *file = fopen(path, "re");
-    CLEANUP_FREE char *line = NULL;
-    size_t size = 0, number = 0;
-    bool valid = true;
-
-    if (file == NULL) {
-        perror(path);
-        return false;
-    }
-    for (; valid && getline(&line, &size, file) >= 0; number++)
-        valid = add_line(s, line);
-    if (!valid)
-        fprintf(stderr, "%s:%zu: expected \"[--MODE] SEED\"\n", path, number);
-    valid &= ferror(file) == 0;
-    (void)fclose(file); /* it was only read */
-    return valid;
-}
-
 int main(int argc, char **argv)
 {
     uint64_t jobs = 1, failed = 0, missing = 0;
@@ -223,13 +183,12 @@ int main(int argc, char **argv)
     const char *verb = argc == 3 || argc == 4 ? argv[1] : "";
     const char *rest = argc == 4 ? read_number(argv[3], "-j", &jobs) : "";
     const bool one = argc == 3 && strcmp(verb, "--seed") == 0, many = strcmp(verb, "--seeds") == 0;
-    const bool list = kind->option == NULL && strcmp(verb, "--list") == 0;
 
-    if (rest == NULL || rest[0] != '\0' || jobs - 1 >= JOBS_MAX ||
-        !(list ? add_list(s, argv[2]) : (one || many) && add_range(s, kind, argv[2], many))) {
+    if (rest == NULL || rest[0] != '\0' || jobs - 1 >= JOBS_MAX || !(one || many) ||
+        !add_range(s, kind, argv[2], many)) {
         fprintf(stderr,
                 "usage: mix [--months|--mirrors|--unfit|--releases] --seed S | --seeds A..B [-jN], "
-                "or mix --list FILE [-jN], with up to %d seeds\n",
+                "with up to %d seeds\n",
                 SEEDS_MAX);
         return 2;
     }
@@ -243,7 +202,7 @@ int main(int argc, char **argv)
         report_answers(s);
     }
     for (uint64_t i = 0; i < s->count; i++)
-        failed += s->runs[i].result.broken[0] != '\0' ? report_rule(s, i, list) : 0;
+        failed += s->runs[i].result.broken[0] != '\0' ? report_rule(s, i) : 0;
     printf("%" PRIu64 " passed, %" PRIu64 " failed\n", s->count - failed, failed + missing);
     return failed + missing == 0 ? 0 : 1;
 }
