@@ -232,6 +232,20 @@ static bool service_uses(const struct store *s, const Skep__Service *service,
             spec_uses(s, service->previous_spec, file));
 }
 
+static bool continues(const Skep__UpdateConfig *config)
+{
+    return config != NULL &&
+           config->failure_action == SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE;
+}
+
+/* An update that continues after failures can complete while old tasks still serve their slots. */
+static bool may_have_former_slots(const Skep__Service *service)
+{
+    return release_is_pending(service) ||
+           (service->update_status != NULL &&
+            (continues(service->spec->update) || continues(service->spec->rollback)));
+}
+
 /* Tells whether slots that an update has not moved would get their next task with this file. */
 static bool slots_need(const struct store *s, const Skep__Service *service,
                        const ProtobufCMessage *file)
@@ -239,7 +253,7 @@ static bool slots_need(const struct store *s, const Skep__Service *service,
     const Skep__Revision *r = release_proven(s, service);
     struct store_iter it;
 
-    if (!release_is_pending(service))
+    if (!may_have_former_slots(service))
         return false;
     if (r != NULL && release_is_held(service) && spec_uses(s, r->spec, file))
         return true;
@@ -264,7 +278,7 @@ static int refuse_needed(const struct store *s, const ProtobufCMessage *file, st
             continue;
         if (service->update_status->awaits_promotion)
             advice = "first run ctl service promote";
-        else if (service_is_paused(service))
+        else if (service_is_paused(service) || !release_is_pending(service))
             advice = "that has failed, so first correct or remove the service";
         return err_set(
             e, ERR_PRECONDITION,
