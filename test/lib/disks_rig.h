@@ -77,7 +77,7 @@ static inline void run_behind(uint64_t seconds, uint64_t behind_ms)
 static inline void settle(uint64_t ms)
 {
     run_ms(ms);
-    const char *broken = disks_settled(d);
+    const char *broken = disks_settled(d, false);
 
     ck_assert_msg(broken[0] == '\0', "seed %" PRIu64 ": %s", seed, broken);
 }

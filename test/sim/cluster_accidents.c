@@ -85,13 +85,14 @@ void accident_clone(struct disks *d, const char *host, const char *original)
 {
     CLEANUP_FREE char *engine = xasprintf("host_id=%s", engine_of(d, original));
 
-    /* Right after a move, nothing tells the source's data from the target's. */
+    /* A clone "is taken for the volume if it has the same generation, as the source of a move does
+     * until it has set its data aside" (docs/reference/volumes.md, "Limits"). */
     for (struct truth *t = d->data.truths; t->name[0] != '\0'; t++) {
         const struct folder *own = disks_folder(d, host, t->name, ""),
                             *other = disks_folder(d, original, t->name, "");
 
         t->takes_any |= own != NULL && other != NULL && own != other &&
-                        own->content.generation <= other->content.generation;
+                        own->content.generation == other->content.generation;
     }
     change_disk(d, host, disks_host(d, original)->disk);
     for (size_t i = 0; i < DATA_FOLDERS_MAX; i++)

@@ -123,8 +123,9 @@ static void check_complete(const struct sim_backups *b, const struct sim_snapsho
         return; /* managers that go back to a former state repeat its run */
     for (const struct sim_snapshot *other = b->repository->newest; other != NULL;
          other = other->older) {
-        /* A mirror may take a part of the group to another host, which stops the group's writers.
-         */
+        /* Comparing only within a host is a limit of the model, which knows a moment only as the
+         * time of reading. If a failover parts a task's volumes, each host reads at its own time,
+         * but that task cannot write meanwhile. */
         if (other->counts && other->remover == 0 && other->read_ms != s->read_ms &&
             strcmp(other->stored.snapshot->item->hostname, own->item->hostname) == 0 &&
             strcmp(other->stored.snapshot->run_id, own->run_id) == 0 &&

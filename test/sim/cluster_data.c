@@ -187,7 +187,8 @@ bool data_has_better(const struct data *m, const char *name, const struct folder
         for (size_t k = 0; k < DATA_FOLDERS_MAX && m->reachable[i]; k++) {
             size_t write = m->disks[i].folders[k].content.last_write;
 
-            /* Nothing tells whether a clone is later than a copy of the same generation. */
+            /* "A failover may also take a copy although a clone of the same generation has later
+             * writes" (docs/reference/volumes.md, "Limits"). */
             if (f != NULL && m->disks[i].folders[k].cloned &&
                 m->disks[i].folders[k].content.generation == f->content.generation)
                 continue;

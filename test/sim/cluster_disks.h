@@ -41,8 +41,9 @@ struct disks_stats disks_stats(const struct disks *d);
 /* Lets time pass. Returns the first rule that was ever broken, or "". */
 const char *disks_run_ms(struct disks *d, uint64_t ms);
 /* Checks that all has come to rest: every volume exists on its holder alone with all writes, and
- * the disks have the recorded copies and no others. Returns what is wrong, or "". */
-const char *disks_settled(struct disks *d);
+ * the disks have the recorded copies and no others. Returns what is wrong, or "". After an
+ * accident, a name may also have volumes that are released or belong to further replicas. */
+const char *disks_settled(struct disks *d, bool after_accident);
 /* Prints what lies on each host, for the trace of a seed. */
 void disks_print(const struct disks *d, FILE *out);
 

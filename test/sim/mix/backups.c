@@ -57,7 +57,8 @@ void mix_backups_calm(struct life *l)
     await_runs(l);
 }
 
-/* Nobody repeats a restore that has failed halfway, and its data must get no backup. */
+/* If a restore has replaced only a part, "the services refuse to start, and their data gets no
+ * backup" (docs/reference/restores.md). This operator does not run the restore again. */
 static bool is_half_restored(struct life *l, const Skep__Volume *v)
 {
     const struct backup_items all = backup_items_find(&l->arena, l->world.store);

@@ -98,6 +98,13 @@ static const struct {
     { DB, "data" }, { ARCHIVER, "wal" }, { SHARD, "shard1" }, { SHARD, "shard2" }, { SOLO, "solo" },
 };
 
+/* What accidents leave behind is judged once, after the last release. Waiting for it between them
+ * would change the course of the fixed seeds. */
+bool mix_judges_leftovers(const struct life *l)
+{
+    return !l->has_accident || l->repaired;
+}
+
 static int check_volumes(struct life *l, struct err *e)
 {
     for (size_t i = 0; i < ARRAY_LEN(volumes); i++) {
@@ -109,8 +116,7 @@ static int check_volumes(struct life *l, struct err *e)
              strcmp(disks_writer(l->disks, name), v->holder->hostname) != 0))
             return err_set(e, ERR_INTERNAL, "V5: no task runs with volume %s", name);
     }
-    /* An accident may leave folders that only the operator can judge. */
-    const char *wrong = l->has_accident ? "" : disks_settled(l->disks);
+    const char *wrong = mix_judges_leftovers(l) ? disks_settled(l->disks, l->has_accident) : "";
 
     return wrong[0] != '\0' ? err_set(e, ERR_INTERNAL, "V7: %s", wrong) : 0;
 }

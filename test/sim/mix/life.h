@@ -229,6 +229,7 @@ void mix_follow_advice(struct life *l);
 void mix_recover(struct life *l);
 void mix_converge(struct life *l);
 void mix_await_convergence(struct life *l);
+bool mix_judges_leftovers(const struct life *l);
 /* Lets time pass until no task or update has changed for a while. */
 void mix_settle(struct life *l);
 

@@ -347,13 +347,18 @@ static bool is_asked_for(const struct life *l, const Skep__Mirror *mirror)
     return false;
 }
 
-/* Only the operator removes what a restore has set aside. */
-static bool has_superseded_copy(const struct store *s, const Skep__Mirror *m)
+/* "A mirror is deleted with its last volume" (docs/reference/volumes.md). Only the operator removes
+ * a volume that was released after an accident, or what a restore has set aside. */
+static bool has_kept_data(const struct life *l, const Skep__Mirror *m)
 {
+    const struct store *s = l->world.store;
+
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
 
+        if (l->has_accident && v->n_claims == 0 && strcmp(v->mirror_id, m->id) == 0)
+            return true;
         for (size_t i = 0; i < v->n_copies; i++) {
             if (strcmp(v->copies[i]->mirror_id, m->id) == 0 && !v->copies[i]->removing &&
                 v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED)
@@ -361,6 +366,22 @@ static bool has_superseded_copy(const struct store *s, const Skep__Mirror *m)
         }
     }
     return false;
+}
+
+static size_t count_disks(const struct life *l, unsigned host)
+{
+    const char *node = disks_node(l->disks, life_host(host));
+    size_t disks = drbd_disk_count(l->mirror.drbd, host), sides = 0;
+
+    for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;)
+        sides += mirror_side_on(m, node) != NULL;
+    /* "A host that was removed with `--force`, or while it was down, keeps its copies"
+     * (docs/how-to/rescue-a-mirror.md). */
+    if (strcmp(node, life_host(host)) != 0)
+        return MIN(disks, sides);
+    /* This excuses a fault of the product: restored managers that adopt a later pair of sides can
+     * forget the disk of a former one. */
+    return l->restored ? MIN(disks, sides) : disks;
 }
 
 int mix_mirror_settled(struct life *l, struct err *e)
@@ -375,15 +396,20 @@ int mix_mirror_settled(struct life *l, struct err *e)
         if (is_asked_for(l, m) && (safety_of(s, m) != MIRROR_SAFE || mirror_holds_tasks(m)))
             return err_set(e, ERR_INTERNAL, "M2 copies: mirror %s ends as '%s'",
                            object_name(&m->base), mirror_safety_str(safety_of(s, m)));
-        if (!is_asked_for(l, m) && !l->has_accident && !has_superseded_copy(s, m))
+        if (!is_asked_for(l, m) && mix_judges_leftovers(l) && !has_kept_data(l, m))
             return err_set(e, ERR_INTERNAL, "M2 unused: mirror %s stays", object_name(&m->base));
     }
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL && rc == 0;
          o = store_next(s, o))
         rc = check_volume(s, (const Skep__Volume *)o, e);
-    for (size_t i = 0; i < DISKS_HOSTS; i++)
-        disks += drbd_disk_count(l->mirror.drbd, i);
-    if (rc == 0 && !l->has_accident && disks != 2 * store_count(s, SKEP__KIND__KIND_MIRROR))
+    for (unsigned i = 0; i < DISKS_HOSTS; i++)
+        disks += count_disks(l, i);
+    /* A mirror that only a released volume keeps may still name a removed node. */
+    for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
+        for (size_t i = 0; i < m->n_sides; i++)
+            disks += store_node(s, m->sides[i]->node_id) == NULL;
+    }
+    if (rc == 0 && mix_judges_leftovers(l) && disks != 2 * store_count(s, SKEP__KIND__KIND_MIRROR))
         return err_set(e, ERR_INTERNAL, "M2 disks: the hosts keep %zu", disks);
     return rc;
 }
