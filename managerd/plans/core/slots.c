@@ -148,9 +148,6 @@ static const Skep__Task *new_task(const struct entry *slot, size_t count)
         bool had_ended = i > 0 && strcmp(slot[i - 1].task->id, t->id) == 0 &&
                          slot[i - 1].task->status->state > SKEP__TASK_STATE__TASK_RUNNING;
 
-        /* The task on an unfit node runs on while no better node takes its successor. */
-        if (t->move != NULL && t->move->heals && !task_is_assigned(t))
-            continue;
         if (!slot[i].was && (task_is_live(t) ||
                              (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && !had_ended)))
             return t;
