@@ -1,7 +1,6 @@
 """Plays a script on a real cluster, and applies the rules of judge.py after each step."""
 import random
 import time
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 import judge
@@ -212,13 +211,19 @@ class Life(Steps):
     # ---- the phases of a step ----
 
     def act(self, step):
-        def second():
-            time.sleep(step.delay)
-            self.take(step.second)
+        def take(action, delay):
+            try:
+                time.sleep(delay)
+                self.take(action)
+            except Exception as error:
+                errors.append(error)
 
-        with ThreadPoolExecutor() as pool:
-            for action in [pool.submit(self.take, step.first)] + [pool.submit(second) for _ in step.second[:1]]:
-                action.result()
+        # An interrupt does not wait for these threads.
+        errors, actions = [], [(step.first, 0), (step.second, step.delay)]
+        for thread in [in_background(take, action, delay) for action, delay in actions if action]:
+            thread.join()
+        if errors:
+            raise errors[0]
 
     def watch(self):
         """Leaves Skep alone with what has happened."""
@@ -280,8 +285,8 @@ class Life(Steps):
         (self.folder / 'backups').mkdir()
         self.must('cluster', 'update', '--floating-address', FLOATING)
         self.must('backup', 'configure', '--repository', self.folder / 'backups', '--schedule', 'off')
-        if self.deploy(self.main, '--build').status != 0:
-            raise Stuck('the first deployment has failed')
+        if (result := self.deploy(self.main, '--build')).status != 0:
+            raise Stuck(f'the first deployment has failed: {result.last_line}')
         if 'install' in self.app:
             self.wait(RETURN_S, lambda: self.visitors.ask(*self.app['install'].split())[0].ok)
         if not self.wait(RETURN_S, self.site_works):

@@ -9,11 +9,26 @@ from hosts import HERE, ROOT, run
 from visitors import PROVIDER
 
 GOOD = ('', 'warm-up')
+KEYS = {'route': str, 'server': str, 'scales': str, 'database': str, 'volume': str, 'stores': list, 'defects': list,
+        'release': str, 'built': bool, 'setting': str, 'seamless': bool, 'rolled_back': bool}
+OPTIONAL_KEYS = {'migrations': dict, 'websocket': str, 'install': str, 'base': str, 'edits': list, 'mirror_edits': list}
+
+
+def read_app(path):
+    try:
+        app = tomllib.loads(path.read_text())
+    except tomllib.TOMLDecodeError as error:
+        raise ValueError(f'{path}: {error}') from error
+    for key in sorted(KEYS | app):
+        if type(app.get(key)) is not (KEYS | OPTIONAL_KEYS).get(key):
+            raise ValueError(f'{path}: {key} is missing, unknown or of the wrong type; see test/search/README.md')
+    if 'base' not in app and not (path.parent / 'project' / app['setting']).is_file():
+        raise ValueError(f'{path}: its setting {app["setting"]} is no file in project/')
+    return app | {'name': path.parent.name}
 
 
 def read_apps():
-    return {path.parent.name: tomllib.loads(path.read_text()) | {'name': path.parent.name}
-            for path in HERE.glob('apps/*/app.toml')}
+    return {path.parent.name: read_app(path) for path in HERE.glob('apps/*/app.toml')}
 
 
 def build_images(app):

@@ -47,11 +47,28 @@ def parse(text):
         elif header and ACTION.fullmatch(parts[1]) and ACTION.fullmatch(parts[3] or 'up'):
             steps.append(Step(parts[1], parts[3] or '', int(parts[2] or 0), line.endswith(ADVICE)))
         elif line:
-            raise ValueError(f'line {number}: {line!r} is neither the application nor a step; '
-                             'test/search/README.md lists them')
+            expected = 'a step' if header else '"application NAME [protected] [terminal]"'
+            raise ValueError(f'line {number}: {line!r} is not {expected}; see test/search/README.md')
     if not steps:
         raise ValueError('a script needs an application and at least one step')
     return Script(header[1], tuple(header[2:]), tuple(steps))
+
+
+def check(script, apps, faults):
+    """Refuses names that do not exist, because such a step would pass without testing anything."""
+    def among(name, known, what):
+        if name not in known:
+            raise ValueError(f'{name!r} is no {what}; choose from: {", ".join(sorted(known))}')
+
+    among(script.application, apps, 'folder in test/search/apps with an app.toml')
+    app = apps[script.application]
+    for kind, *words in (action.split() for step in script.steps for action in (step.first, step.second) if action):
+        if kind == 'fault':
+            among(words[0], faults, 'fault')
+        if kind == 'migrate' and 'migrations' not in app:
+            raise ValueError(f'{script.application} cannot migrate, because its app.toml has no migrations')
+        for word in words if kind == 'release' else []:
+            among(word, app['defects'] + [word] * ('=' in word), f'defect of {script.application}')
 
 
 class Drawing:

@@ -52,6 +52,7 @@ def play(script, options, out, programs=None):
     app = read_apps()[script.application]
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
+    print(f'Playing {len(script.steps)} steps; see {os.path.relpath(out)}/transcript.txt', flush=True)
     (out / 'script.txt').write_text(str(script))
     lab = Lab(programs or options.programs, build_images(app))
     # The hosts share /tmp, and virtual machines also /srv, which their daemons may write to.
@@ -117,6 +118,7 @@ def compare(script, options, out):
     former, present = ({(number, *judge.comparable(str(result))): result for number, result in life.commands}
                        for life in lives)
     found = [(key, text) for key in former if key in present for text in judge.differences(former[key], present[key])]
+    print(f'Beside {os.path.relpath(released)}; "-" is its output, and "+" is that of the present programs:')
     for (number, command), text in found:
         print(f'  step {number}, {command}: {text}')
     print(f'{len(former.keys() & present.keys())} commands compared, {len(former.keys() ^ present.keys())} ran on one '
@@ -190,8 +192,10 @@ def parse_options():
     add('--labs', type=int, default=1 if os.environ.get('LAB_VM') else 2 * os.cpu_count(),
         help='lives at once (default: two for each core); with 0, only mix runs')
     add('--harmless', action='store_true', help='draw only steps that the manual calls safe')
-    add('--programs', type=lambda text: Path(text).resolve(), default=ROOT / 'build/release', metavar='FOLDER')
-    add('--out', type=lambda text: Path(text).resolve(), default=ROOT / 'build/search', metavar='FOLDER')
+    add('--programs', type=lambda text: Path(text).resolve(), default=ROOT / 'build/release', metavar='FOLDER',
+        help="with Skep's programs (default: build/release)")
+    add('--out', type=lambda text: Path(text).resolve(), default=ROOT / 'build/search', metavar='FOLDER',
+        help='for transcripts, logs and scripts (default: build/search)')
     options = parser.parse_args()
     options.is_one = options.file or options.seed is not None
     options.until = time.time() + 60 * (options.minutes or (float('inf') if options.is_one else 60))
@@ -202,6 +206,7 @@ def interrupt(number, _):
     """Unwinds, which removes the lab. A second signal must not stop that."""
     for other in (signal.SIGINT, signal.SIGTERM):
         signal.signal(other, signal.SIG_IGN)
+    os.write(2, b'search.py: stopping, and removing the labs\n')
     sys.exit(128 + number)
 
 
@@ -215,8 +220,7 @@ def main():
         apps = read_apps()
         script = (scripts.parse(options.file.read_text()) if options.file else
                   scripts.draw(options.seed, apps, fault_names(), options.harmless))
-        if script.application not in apps:
-            raise ValueError(f'there is no application {script.application}; choose from {", ".join(sorted(apps))}')
+        scripts.check(script, apps, fault_names())
         if options.print:
             return print(script, end='')
         out = options.out / (f'replay-{options.file.stem}' if options.file else str(options.seed))

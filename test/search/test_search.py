@@ -111,12 +111,18 @@ class Scripts(unittest.TestCase):
         for seed in range(200):
             script = scripts.draw(seed, apps, faults, harmless=seed % 10 == 0)
             self.assertEqual(scripts.parse(str(script)), script)
+            scripts.check(script, apps, faults)
             actions |= {'do_' + step.first.split()[0].replace('-', '_') for step in script.steps}
         self.assertEqual(actions, {name for name in vars(Steps) if name.startswith('do_')})
 
     def test_a_wrong_line_is_named(self):
         with self.assertRaisesRegex(ValueError, 'line 3'):
             scripts.parse('application shop\nup\nup + 3s explode\n')
+
+    def test_a_step_that_would_test_nothing_is_refused(self):
+        for step in ('up + 1s fault powr data', 'release erors', 'migrate add'):
+            with self.assertRaises(ValueError):
+                scripts.check(scripts.parse(f'application blog\n{step}\n'), read_apps(), ['power_cut'])
 
     def test_shortening_keeps_what_the_failure_needs(self):
         def still_fails(script):
