@@ -123,6 +123,13 @@ TEST(an_update_completes_on_a_day_that_the_clock_repeats)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST(a_wait_for_a_dependency_ends_although_its_reason_changes)
+{
+    const struct mix_result result = mix_run(UINT64_C(9007199254740181), NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -207,6 +207,10 @@ void dependency_tell(struct pass *p, const Skep__Task *t, const struct dependenc
 
     if (!idle || dependency_is_told(p, wait, status.error, status.reason) || !pass_room(p))
         return;
+    /* resume_waits() counts from here. Every new reason renews applied_at, and the agent's own
+     * timestamp is from another clock. */
+    if (t->status->state == SKEP__TASK_STATE__TASK_READY && !reason_is_dependency(task_reason(t)))
+        status.timestamp = p->env->wall_ns;
     status.error = wait->text;
     status.reason = wait->reason;
     status.awaited = wait->on;

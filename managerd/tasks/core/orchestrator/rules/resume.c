@@ -320,8 +320,10 @@ bool resume_waits(struct pass *p, const struct slot *s, const Skep__Task *t)
         return true;
     const struct outlook *o = outlook_of(p);
 
-    /* The wait begins when t is prepared, which may be hours after its creation. */
-    if (o->wait != NULL && !pass_waited(p, t->status->applied_at, o->wait_ns)) {
+    /* The wait begins when t is prepared, which may be hours after its creation. Each reason has
+     * its own limit, and all of them together have WAIT_NS. */
+    if (o->wait != NULL && !pass_waited(p, t->status->applied_at, o->wait_ns) &&
+        !(reason_is_dependency(task_reason(t)) && pass_waited(p, t->status->timestamp, WAIT_NS))) {
         dependency_tell(p, t, o->wait);
         return true;
     }
