@@ -140,14 +140,29 @@ static const Skep__Task *old_task(const struct entry *slot, size_t count)
     return old;
 }
 
+/* Tells whether t only waits to take over from a task that has replaced `old` on an unfit node.
+ * That task runs on while no better node is found. */
+static bool awaits_better_node(const struct comparison *c, const Skep__Task *t,
+                               const Skep__Task *old)
+{
+    if (t->move == NULL || !t->move->heals || task_is_assigned(t))
+        return false;
+    const Skep__Task *from = store_task(c->store, t->move->from_task_id);
+
+    return is_running(from) && !is_lost(c, from) && (old == NULL || strcmp(from->id, old->id) != 0);
+}
+
 /* Returns the newest task that lives, or that has done its work meanwhile. */
-static const Skep__Task *new_task(const struct entry *slot, size_t count)
+static const Skep__Task *new_task(const struct comparison *c, const struct entry *slot,
+                                  size_t count, const Skep__Task *old)
 {
     for (size_t i = count; i-- > 0;) {
         const Skep__Task *t = slot[i].task;
         bool had_ended = i > 0 && strcmp(slot[i - 1].task->id, t->id) == 0 &&
                          slot[i - 1].task->status->state > SKEP__TASK_STATE__TASK_RUNNING;
 
+        if (awaits_better_node(c, t, old))
+            continue;
         if (!slot[i].was && (task_is_live(t) ||
                              (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && !had_ended)))
             return t;
@@ -157,7 +172,7 @@ static const Skep__Task *new_task(const struct entry *slot, size_t count)
 
 static void compare_slot(struct comparison *c, const struct entry *slot, size_t count)
 {
-    const Skep__Task *old = old_task(slot, count), *new = new_task(slot, count);
+    const Skep__Task *old = old_task(slot, count), *new = new_task(c, slot, count, old);
 
     if (old == NULL && new == NULL)
         return;

@@ -130,6 +130,13 @@ TEST(a_wait_for_a_dependency_ends_although_its_reason_changes)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST(what_if_lets_a_task_follow_its_data_to_an_unfit_host)
+{
+    const struct mix_result result = mix_run_unfit(330313, NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
