@@ -268,6 +268,7 @@ struct sandbox *sandbox_new(const struct sandbox_setup *setup)
 
     for (size_t i = 0; i < CORE_COUNT; i++)
         core_load(b->cores[i].ops, b->cores[i].core, &env);
+    orchestrator_continue(b->cores[ORCHESTRATOR].core);
     return b;
 }
 

@@ -583,6 +583,11 @@ void orchestrator_set_pace(struct orchestrator *o, size_t unreported_max)
     o->unreported_max = unreported_max;
 }
 
+void orchestrator_continue(struct orchestrator *o)
+{
+    o->start_version = 0;
+}
+
 void orchestrator_free(struct orchestrator *o)
 {
     if (o == NULL)

@@ -35,6 +35,9 @@ struct orchestrator *orchestrator_new(void);
 /* Slows new work down while more assigned tasks than this have no report (base/pace.c). The default
  * is 0, which means never. */
 void orchestrator_set_pace(struct orchestrator *o, size_t unreported_max);
+/* Tells a core that has just started that it continues the work of the current leader, as in a
+ * plan. A rebalancing then does not wait for the nodes to connect. */
+void orchestrator_continue(struct orchestrator *o);
 void orchestrator_free(struct orchestrator *o);
 
 #endif

@@ -137,6 +137,13 @@ TEST(what_if_lets_a_task_follow_its_data_to_an_unfit_host)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST(what_if_ends_a_rebalancing_when_the_leader_does)
+{
+    const struct mix_result result = mix_run_mirrors(410013, NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
