@@ -152,6 +152,25 @@ static bool races_for_room(const struct question *q, const Skep__Service *s)
            state_of(s) != UPDATE(COMPLETED);
 }
 
+/* Only the first task of a cycle starts without the service that it follows. If a member is to have
+ * no tasks, the order of scheduling decides which others start (docs/reference/updates.md). */
+static bool is_in_broken_cycle(const struct question *q, const Skep__Service *s)
+{
+    const struct member *m = life_member(q->life, s->id);
+
+    if (m == NULL || !mix_is_in_cycle(m))
+        return false;
+    for (const struct member *other = m->follows; other != m; other = other->follows) {
+        const Skep__Service *o = store_service(q->before, other->id.s);
+
+        if (o != NULL && (o->run_state != SKEP__RUN_STATE__RUN_ACTIVE ||
+                          (o->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+                           o->spec->replicated->replicas == 0)))
+            return true;
+    }
+    return false;
+}
+
 /* Nodes are not compared, because the scheduler may choose another of equally good ones. */
 static int check_service(const struct question *q, const Skep__Service *s, struct err *e)
 {
@@ -163,7 +182,9 @@ static int check_service(const struct question *q, const Skep__Service *s, struc
         return 0; /* its tasks do not stay to be counted */
     for (size_t i = 0; i < q->answer.n_services; i++)
         said = strcmp(q->answer.services[i]->id, s->id) == 0 ? q->answer.services[i] : said;
-    for (size_t i = 0; said != NULL && !races_for_room(q, s) && i < said->n_tasks; i++) {
+    const bool order_decides = races_for_room(q, s) || is_in_broken_cycle(q, s);
+
+    for (size_t i = 0; said != NULL && !order_decides && i < said->n_tasks; i++) {
         const Skep__PlanTask *t = said->tasks[i];
         const bool starts = t->waits[0] == '\0';
 

@@ -144,6 +144,14 @@ TEST(what_if_ends_a_rebalancing_when_the_leader_does)
     ck_assert_str_eq(result.broken, "");
 }
 
+/* One member of the cycle is stopped, or has no replicas. */
+TEST_LOOP(what_if_promises_no_order_in_a_broken_cycle, 0, 2)
+{
+    const struct mix_result result = mix_run(_i == 0 ? 300036 : UINT64_C(9007199254740048), NULL);
+
+    ck_assert_str_eq(result.broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
