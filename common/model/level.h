@@ -11,10 +11,11 @@ enum {
     LEVEL_4 = 4, /* 0.3.0 */
     LEVEL_5 = 5, /* 0.4.0 */
     LEVEL_6 = 6, /* 0.5.0 */
-    LEVEL_7 = 7,
+    LEVEL_7 = 7, /* 0.6.0 */
+    LEVEL_8 = 8,
 
-    LEVEL_NEXT = LEVEL_7,   /* the level of the version under development */
-    LEVEL_NEWEST = LEVEL_7, /* the newest level that this program knows */
+    LEVEL_NEXT = LEVEL_8,   /* the level of the version under development */
+    LEVEL_NEWEST = LEVEL_8, /* the newest level that this program knows */
 };
 
 /* The version assumed for a peer that does not report one. */

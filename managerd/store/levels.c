@@ -651,6 +651,7 @@ static const struct level_rule rules[] = {
     { VALUE(volume_loss, "LOSS_EMPTY"), .level = LEVEL_5, .below = LEVEL_KEEP },
 #include "managerd/store/levels_6.inc"
 #include "managerd/store/levels_7.inc"
+#include "managerd/store/levels_8.inc"
 };
 #undef FIELD
 #undef VALUE

@@ -451,7 +451,7 @@ TEST(a_snapshot_begins_with_its_level)
     ck_assert_uint_eq(level_of_cluster(s), 2);
     mem[5] = 9;
     ck_assert_int_eq(load(s, mem, size), -ERR_UNSUPPORTED);
-    ck_assert_str_eq(g.e.message, "snapshot: of feature level 9, and this version knows up to 7; "
+    ck_assert_str_eq(g.e.message, "snapshot: of feature level 9, and this version knows up to 8; "
                                   "upgrade this manager");
     mem[5] = 2;
     store_set_known_level(s, 1);
