@@ -86,6 +86,9 @@ make_package() {
     fi
 }
 
+# dependencies_of PACKAGE: prints their names. One with alternatives is left to NODE_PACKAGES, which differ between the systems.
+dependencies_of() { dpkg-deb -f "$1" Depends | tr , '\n' | sed '/|/d; s/([^)]*)//'; }
+
 # load_images ARCHIVE...: runs in namespaces of its own, whose end also ends the engine.
 load_images() {
     local archive
@@ -150,8 +153,8 @@ build() {
     [ -d "$kernel" ] || fetch_kernel
     if [ "$kind" = node ]; then
         package=("$(make_package)")
-        # shellcheck disable=SC2046 # the package's libraries, without their versions and alternatives
-        in_root deploy/deps.sh "${NODE_PACKAGES[@]}" $(dpkg-deb -f "${package[0]}" Depends | sed 's/([^)]*)//g; s/|[^,]*//g; s/,/ /g')
+        # shellcheck disable=SC2046 # a list of names
+        in_root deploy/deps.sh "${NODE_PACKAGES[@]}" $(dependencies_of "${package[0]}")
         tree=$(in_root)
     else
         tree=$("$here/empty_disk.sh" "$system")
