@@ -35,7 +35,7 @@ struct rpc_dial {
     nng_stream_dialer *dialer;
     nng_aio *aio;
     bool dialing;              /* until the result is taken from the inbox */
-    bool timed_out;            /* one of the dialer's attempts has */
+    bool timed_out;            /* the dialer's last attempt has */
     uint32_t repeats;          /* of the present attempt */
     struct question *question; /* the last lookup */
     size_t at;                 /* how many of its addresses were tried */
@@ -259,12 +259,17 @@ static void on_aio(void *arg)
     inbox_post(d->rpc->inbox, on_dialed, d, NULL);
 }
 
+/* A dialer is not used again after a timeout, because nng may still be completing that attempt. A
+ * second one would corrupt its count of work: nng then panics, or freeing the dialer never ends. */
 void rpc_dial_start(struct rpc_dial *d)
 {
-    if (d->host[0] != '\0')
+    if (d->host[0] != '\0') {
         look_up(d);
-    else
-        dial(d, RPC_CONNECT_MS_MAX);
+        return;
+    }
+    if (d->timed_out)
+        ASSERT(aim(d, d->url) == 0); /* the url was valid, so this fails only without memory */
+    dial(d, RPC_CONNECT_MS_MAX);
 }
 
 /* ---- beginning and end ---- */
