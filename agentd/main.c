@@ -17,6 +17,7 @@
 #include "common/flags.h"
 #include "common/model/host_access.h"
 #include "common/identity/join_flags.h"
+#include "common/linux/crash.h"
 #include "common/log.h"
 
 #define CONFIG_PATH "/etc/skep/agentd.conf"
@@ -562,7 +563,7 @@ int main(int argc, char **argv)
             return FLAGS_EXIT_USAGE;
         }
         log_set_level(s.level);
-        log_on_crash();
+        crash_report_enable();
         if (!flags_bool(f, "check-config"))
             rc = run(&s, &e);
         if (rc < 0)

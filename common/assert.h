@@ -1,6 +1,6 @@
 /* Assertions that stay on in every build. An ASSERT states what must be true if this program has no
  * bug; remote input never decides one. A failure prints the expression and its place, then aborts
- * (see log_on_crash()): crash-only, systemd restarts and the WAL makes it safe. */
+ * (see linux/crash.h): crash-only, systemd restarts and the WAL makes it safe. */
 #ifndef SKEP_COMMON_ASSERT_H
 #define SKEP_COMMON_ASSERT_H
 

@@ -1,10 +1,8 @@
 #include "common/log.h"
 
 #include <errno.h>
-#include <execinfo.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -211,28 +209,4 @@ uint64_t log_dropped_count(void)
     uint64_t count = logger.dropped;
     (void)pthread_mutex_unlock(&logger.lock);
     return count;
-}
-
-static void on_crash(int number)
-{
-    static const char head[] = "last log lines and stack:\n";
-    void *frames[64];
-
-    if (write(STDERR_FILENO, head, sizeof(head) - 1) > 0)
-        log_dump_ring(STDERR_FILENO);
-    backtrace_symbols_fd(frames, backtrace(frames, ARRAY_LEN(frames)), STDERR_FILENO);
-    (void)raise(number); /* once more, for good */
-}
-
-void log_on_crash(void)
-{
-    static const int numbers[] = { SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL };
-    struct sigaction action = { .sa_handler = on_crash, .sa_flags = SA_RESETHAND | SA_NODEFER };
-    struct sigaction old;
-    void *frame;
-
-    (void)backtrace(&frame, 1); /* loads what it needs while there is memory */
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL) /* no sanitizer */
-            (void)sigaction(numbers[i], &action, NULL);
 }

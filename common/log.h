@@ -28,9 +28,6 @@ void log_write(enum log_level level, const char *event, const char *format, ...)
 
 /* Writes the ring to fd. Async-signal-safe enough for an abort path. */
 void log_dump_ring(int fd);
-/* From here on, a signal that ends this process leaves the last lines and the stack on stderr:
- * systemd aborts a daemon that hangs, and without a word nobody learns where. */
-void log_on_crash(void);
 /* Lines dropped because stderr could not take them. */
 uint64_t log_dropped_count(void);
 

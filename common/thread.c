@@ -5,8 +5,9 @@
 
 int thread_start(void *(*run)(void *), void *ctx, pthread_t *ret_thread, struct err *e)
 {
-    /* A fault whose signal is blocked would end the process before the log reports it. */
-    static const int faults[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL };
+    /* A fault whose signal is blocked would end the process before the log reports it. From
+     * glibc 2.41 on, so would abort(). */
+    static const int faults[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, THREAD_STACK_SIGNAL };
     sigset_t blocked, before;
     pthread_t detached;
 

@@ -11,6 +11,7 @@
 
 #include "common/clock.h"
 #include "common/flags.h"
+#include "common/linux/crash.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "managerd/cluster/offline/offline.h"
@@ -254,7 +255,7 @@ int main(int argc, char **argv)
     } else {
         struct manager_options o;
 
-        log_on_crash();
+        crash_report_enable();
         rc = take_options(f, &o, &e);
         if (rc == 0 && !flags_bool(f, "check-config"))
             rc = run(&o, &e);

@@ -62,7 +62,7 @@ my %only_in_product = (
     spawn_has_ended => 'common/spawn.h common/spawn.c common/restic/restic.c',
     # A piece of work is a job of common/linux/job.h. The other threads serve a queue or a connection, or have no loop to report to.
     thread_start => join(' ', qw(common/linux/job.c common/thread.c common/thread.h common/linux/worker.c common/restic/restic.c
-        common/rpc/rpc_dial.c common/rpc/rpc_handshakes.c common/rpc/rpc_keepalive.c agentd/transfer/transfer.c
+        common/linux/crash.c common/rpc/rpc_dial.c common/rpc/rpc_handshakes.c common/rpc/rpc_keepalive.c agentd/transfer/transfer.c
         agentd/volumes/copy/fetch.c ctl/api/http/revocations.c ctl/api/http/tls_terminator.c ctl/client/exchange_hub.c
         ctl/cmd/cluster/heartbeat.c ctl/cmd/compose/forward.c ctl/api/http/hangup.c ctl/api/http/splice.c
         ctl/api/http/tls_socket.c ctl/api/swarm/events.c ctl/ui/watcher.c)),

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/err.h"
@@ -123,24 +122,6 @@ TEST(ring_keeps_the_last_lines_of_all_levels)
     const char *text = written();
     (void)snprintf(first, sizeof(first), "debug step number=%d\n", 2 * LOG_RING_LINES);
     ck_assert_int_eq(strncmp(text, first, strlen(first)), 0);
-}
-
-TEST(a_crash_says_where)
-{
-    int status;
-    pid_t child = fork();
-
-    if (child == 0) {
-        log_on_crash();
-        log_debug("step", "number=7");
-        (void)kill(getpid(), SIGABRT);
-        _exit(0);
-    }
-    ck_assert_int_eq(waitpid(child, &status, 0), child);
-    ck_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
-    const char *text = written();
-    ck_assert_ptr_nonnull(strstr(text, "debug step number=7\n"));
-    ck_assert_ptr_nonnull(strstr(text, program_invocation_name));
 }
 
 TEST(levels_have_names)

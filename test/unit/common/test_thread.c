@@ -20,6 +20,7 @@ TEST(a_thread_takes_only_the_signals_of_its_own_faults)
     (void)read_mask(&ours);
     ck_assert_int_eq(sigismember(&its, SIGTERM), 1);
     ck_assert_int_eq(sigismember(&its, SIGSEGV), 0);
+    ck_assert_int_eq(sigismember(&its, SIGABRT), 0);
     ck_assert_int_eq(sigismember(&ours, SIGTERM), 0);
 }
 
