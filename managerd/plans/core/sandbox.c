@@ -98,6 +98,10 @@ static void on_event(void *ctx, const struct store_event *ev)
     }
     if (b->observer.on_event != NULL)
         b->observer.on_event(b->observer.ctx, ev);
+    /* Only a move's progress counts, because one to a Disconnected node stands still for ever. */
+    if (ev->kind == SKEP__KIND__KIND_VOLUME && ev->after != NULL &&
+        volume_moving((const Skep__Volume *)ev->after) != NULL)
+        sandbox_wait(b, 0);
     if (ev->kind != SKEP__KIND__KIND_TASK || ev->after == NULL)
         return;
     const Skep__Task *t = (const Skep__Task *)ev->after;
@@ -150,15 +154,6 @@ static bool run_core(struct sandbox *b, struct core_slot *slot)
     return true;
 }
 
-static bool any_volume_moves(const struct store *s)
-{
-    const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME);
-
-    while (o != NULL && volume_moving((const Skep__Volume *)o) == NULL)
-        o = store_next(s, o);
-    return o != NULL;
-}
-
 /* Returns true when the agents have done something. Standby copies are refreshed without end, so
  * that work does not prolong a plan. */
 static bool run_agents(struct sandbox *b)
@@ -168,7 +163,7 @@ static bool run_agents(struct sandbox *b)
 
     if (acted)
         b->cores[MOVER].wake_ms = 0;
-    if (acted && b->now_ms + STEP_MS > b->quiet_ms && !any_volume_moves(b->store)) {
+    if (acted && b->now_ms + STEP_MS > b->quiet_ms) {
         b->cores[MOVER].wake_ms = b->now_ms + STEP_MS;
         acted = false;
     }

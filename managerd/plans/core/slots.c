@@ -22,6 +22,7 @@ struct comparison {
     struct arena *arena;
     Skep__PlanService *ret;
     bool node_fails;
+    uint64_t former_version; /* of the spec, before the plan */
 };
 
 static int slot_order(const struct entry *a, const struct entry *b)
@@ -140,16 +141,19 @@ static const Skep__Task *old_task(const struct entry *slot, size_t count)
     return old;
 }
 
-/* Tells whether t only waits to take over from a task that has replaced `old` on an unfit node.
- * That task runs on while no better node is found. */
-static bool awaits_better_node(const struct comparison *c, const Skep__Task *t,
-                               const Skep__Task *old)
+/* Tells whether t only waits to take over from a task that has replaced `old` and runs on, as on an
+ * unfit node or in an earlier update. The wait of a version that the plan brings is not hidden. */
+static bool waits_beside_successor(const struct comparison *c, const struct entry *slot,
+                                   size_t count, const Skep__Task *t, const Skep__Task *old)
 {
-    if (t->move == NULL || !t->move->heals || task_is_assigned(t))
-        return false;
-    const Skep__Task *from = store_task(c->store, t->move->from_task_id);
+    for (size_t i = 0; i < count && t->status->state < SKEP__TASK_STATE__TASK_RUNNING; i++) {
+        const Skep__Task *other = slot[i].task;
 
-    return is_running(from) && !is_lost(c, from) && (old == NULL || strcmp(from->id, old->id) != 0);
+        if (!slot[i].was && is_running(other) && (old == NULL || strcmp(other->id, old->id) != 0) &&
+            t->spec_version <= MAX(other->spec_version, c->former_version))
+            return true;
+    }
+    return false;
 }
 
 /* Returns the newest task that lives, or that has done its work meanwhile. */
@@ -161,7 +165,7 @@ static const Skep__Task *new_task(const struct comparison *c, const struct entry
         bool had_ended = i > 0 && strcmp(slot[i - 1].task->id, t->id) == 0 &&
                          slot[i - 1].task->status->state > SKEP__TASK_STATE__TASK_RUNNING;
 
-        if (awaits_better_node(c, t, old))
+        if (waits_beside_successor(c, slot, count, t, old))
             continue;
         if (!slot[i].was && (task_is_live(t) ||
                              (t->status->state == SKEP__TASK_STATE__TASK_COMPLETE && !had_ended)))
@@ -199,7 +203,12 @@ void slots_compare(const struct slots_before *before, const struct store *now, s
                    Skep__PlanService *ret)
 {
     const Skep__Service *service = before->service;
-    struct comparison c = { now, store_service(now, service->id), a, ret, before->node_fails };
+    struct comparison c = { now,
+                            store_service(now, service->id),
+                            a,
+                            ret,
+                            before->node_fails,
+                            service->meta->spec_version };
     bool per_node = service_is_global(service->spec);
     size_t room = before->task_count + store_service_task_count(now, service->id) + 1, count = 0;
     CLEANUP_FREE struct entry *entries = xcalloc(room, sizeof(*entries));
