@@ -24,6 +24,7 @@ static void restore_managers(struct life *l)
     world_run_ms(&l->world, REPORTS_MS);
     l->restored = true;
     accident_restore_managers(l->disks);
+    memset(l->floating.knows, 0, sizeof(l->floating.knows)); /* each agent has a new session */
     world_run_ms(&l->world, REPORTS_MS);
 }
 

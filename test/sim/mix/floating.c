@@ -7,7 +7,7 @@
 #define ADDRESS "192.0.2.50"
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
 
-enum { REST_MS = FLOATING_FINISH_MS + 3000 };
+enum { MOVE_MS = 2000, REST_MS = FLOATING_FINISH_MS + 3000 };
 
 void mix_floating_begin(struct life *l)
 {
@@ -45,7 +45,7 @@ void mix_floating_tick(struct life *l)
     bool is_named[DISKS_HOSTS] = { false };
     struct id id;
 
-    if (l->floating.core == NULL || l->restored)
+    if (l->floating.core == NULL)
         return;
     while (floating_next_changed(l->floating.core, l->world.store, &id)) {
         for (unsigned i = 0; i < DISKS_HOSTS; i++)
@@ -92,6 +92,10 @@ void mix_floating_event(struct life *l, const struct store_event *ev)
         return;
     if (ev->kind == SKEP__KIND__KIND_NODE && !is_fit((const Skep__Node *)ev->before))
         l->floating.cause_ms = l->world.now_ms;
+    if (ev->kind == SKEP__KIND__KIND_NODE && is_fit((const Skep__Node *)ev->before) &&
+        !is_fit((const Skep__Node *)ev->after) &&
+        floating_is_on((const Skep__Node *)ev->before, ADDRESS))
+        l->floating.lapse_ms = l->world.now_ms;
     if (ev->kind != SKEP__KIND__KIND_CLUSTER || holder_in(ev->before)[0] == '\0' ||
         strcmp(holder_in(ev->before), holder_in(ev->after)) == 0)
         return;
@@ -106,9 +110,11 @@ void mix_floating_check(struct life *l, bool at_rest)
 {
     unsigned fit = 0, holders = 0, fit_holders = 0;
 
-    if (l->floating.core == NULL || l->restored || life_is_broken(l))
+    if (l->floating.core == NULL || life_is_broken(l))
         return;
-    world_run_ms(&l->world, at_rest ? REST_MS : 2000);
+    world_run_ms(&l->world, at_rest ? REST_MS : MOVE_MS);
+    while (l->world.now_ms < l->floating.lapse_ms + MOVE_MS) /* a verdict has come meanwhile */
+        world_run_ms(&l->world, MOVE_MS);
     for (unsigned i = 0; i < DISKS_HOSTS; i++) {
         const Skep__Node *node = life_node(l, i);
 

@@ -110,6 +110,7 @@ struct life {
         struct floating *core;                     /* NULL in a seed without a floating address */
         bool has[DISKS_HOSTS], knows[DISKS_HOSTS]; /* each agent's address, and its role */
         uint64_t cause_ms;                         /* when a host was last unfit for it */
+        uint64_t lapse_ms;                         /* when a holder last became unfit for it */
     } floating;
     struct {
         struct drbd *drbd; /* NULL in a seed without a mirror */

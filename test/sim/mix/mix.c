@@ -223,7 +223,7 @@ static void finish(struct life *l)
 {
     if (l->releases.judge != NULL && (!l->is_joined || !life_one_in(l, 3)))
         mix_releases_try(l);
-    else if (l->unfit.judge != NULL && !l->has_accident && (!l->is_joined || !life_one_in(l, 3)))
+    else if (l->unfit.judge != NULL && (!l->is_joined || !life_one_in(l, 3)))
         mix_unfit_last(l);
     else
         experiment(l);

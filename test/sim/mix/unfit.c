@@ -197,11 +197,27 @@ void mix_unfit_check(struct life *l)
         life_break(l, "J1 minority: %u hosts are unfit", count_unfit(l));
 }
 
-/* Tells whether the host has data with one copy. Any service with a volume may be tied to that. */
-static bool has_only_copy(const struct life *l, unsigned host)
+static bool has_volume_on(const struct life *l, const struct member *m, unsigned host,
+                          bool mirrored)
 {
     EACH_OBJECT (Skep__Volume, v, l->world.store, SKEP__KIND__KIND_VOLUME) {
-        if (v->mirror_id[0] == '\0' && strcmp(v->holder->node_id, life_host(host)) == 0)
+        for (size_t i = 0; i < v->n_claims; i++) {
+            if (strcmp(v->claims[i]->service, m->name) == 0 &&
+                (v->mirror_id[0] != '\0') == mirrored &&
+                strcmp(v->holder->node_id, life_node(l, host)->id) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A task stays with its local volume, and so does a mirror with that of any of its services
+ * (docs/reference/volumes.md, "An unfit host"). */
+static bool stays_with_data(const struct life *l, const struct member *m, unsigned host)
+{
+    for (const struct member *o = l->members; o < l->members + ROLES; o++) {
+        if (has_volume_on(l, o, host, false) &&
+            (o == m || (has_volume_on(l, o, host, true) && has_volume_on(l, m, host, true))))
             return true;
     }
     return false;
@@ -241,8 +257,7 @@ static bool is_tied(const struct life *l, const struct member *m, unsigned host)
 
         if ((awaited & FLAG(o->role)) == 0)
             continue;
-        if (mix_is_in_cycle(o) || (o->has_volume && has_only_copy(l, host)) ||
-            (o != m && serves_on(l, o, host)))
+        if (mix_is_in_cycle(o) || stays_with_data(l, o, host) || (o != m && serves_on(l, o, host)))
             return true;
         awaited |= o->follows != NULL ? FLAG(o->follows->role) : 0;
         awaited |= o->needs != NULL && l->unfit.hosts[host].fault == HOST_CHECK(ENGINE)
@@ -314,7 +329,7 @@ void mix_unfit_last(struct life *l)
 
     for (const struct member *m = l->members; m < l->members + ROLES && stops_tasks(kind); m++)
         movable += count_up(l, m, FLAG(host));
-    l->unfit.culprit = life_host(host);
+    l->unfit.culprit = arena_strdup(&l->arena, life_node(l, host)->id);
     l->unfit.placed = l->unfit.verdicts = 0;
     set_fault(l, host, kind);
     world_run_ms(&l->world, life_roll(l, FLAP_ON_MS));

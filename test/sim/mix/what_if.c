@@ -53,7 +53,7 @@ static bool has_hidden_fault(struct life *l, const char *lost)
             !(is_ready(node) && l->disks->hosts[i].agent->connected))
             return true;
     }
-    return l->restored || (l->has_accident && !l->repaired);
+    return l->has_accident && !l->repaired;
 }
 
 static bool has_failed(const Skep__Task *t)

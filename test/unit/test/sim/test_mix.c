@@ -144,6 +144,22 @@ TEST(what_if_ends_a_rebalancing_when_the_leader_does)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST(what_if_ends_although_a_move_stands_still_beside_standby_copies)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(16580583595096), NULL).broken, "");
+}
+
+TEST(what_if_names_the_successor_that_runs_while_an_update_waits)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(54364710554539), NULL).broken, "");
+}
+
+/* Restored managers give the address to another host, and a verdict comes just before a check. */
+TEST_LOOP(the_floating_address_comes_to_rest, 0, 2)
+{
+    ck_assert_str_eq(mix_run_unfit(_i == 0 ? 700044 : 700810, NULL).broken, "");
+}
+
 /* One member of the cycle is stopped, or has no replicas. */
 TEST_LOOP(what_if_promises_no_order_in_a_broken_cycle, 0, 2)
 {
