@@ -112,6 +112,22 @@ static void upload(struct sim_backups *b, const struct disk_host *h, struct sim_
     j->status.n_snapshots = 1;
 }
 
+/* Tells whether a restore can find the snapshot. Restored managers repeat a run of their former
+ * state, and its backup then has only one of the two uploads. */
+static bool is_listed(const struct sim_backups *b, const struct sim_snapshot *s)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct sim_operation op = operation_of(b, &a);
+    const struct catalog_backup *backup =
+        catalog_backup(sim_repository_list(&op, NULL), s->stored.snapshot->run_id);
+
+    for (size_t i = 0; backup != NULL && i < backup->m.n_snapshots; i++) {
+        if (strcmp(backup->m.snapshots[i]->id, s->stored.snapshot->id) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void check_complete(const struct sim_backups *b, const struct sim_snapshot *s)
 {
     const Skep__BackupSnapshot *own = s->stored.snapshot;
@@ -119,8 +135,6 @@ static void check_complete(const struct sim_backups *b, const struct sim_snapsho
     if (!s->is_current)
         data_broken(&b->disks->data, "K1: %s is backed up without its last writes",
                     own->item->name);
-    if (b->disks->backup != NULL)
-        return; /* managers that go back to a former state repeat its run */
     for (const struct sim_snapshot *other = b->repository->newest; other != NULL;
          other = other->older) {
         /* Comparing only within a host is a limit of the model, which knows a moment only as the
@@ -129,7 +143,7 @@ static void check_complete(const struct sim_backups *b, const struct sim_snapsho
         if (other->counts && other->remover == 0 && other->read_ms != s->read_ms &&
             strcmp(other->stored.snapshot->item->hostname, own->item->hostname) == 0 &&
             strcmp(other->stored.snapshot->run_id, own->run_id) == 0 &&
-            strcmp(other->group, s->group) == 0)
+            strcmp(other->group, s->group) == 0 && is_listed(b, other) && is_listed(b, s))
             data_broken(&b->disks->data, "K2: %s and %s are of different moments", own->item->name,
                         other->stored.snapshot->item->name);
     }
