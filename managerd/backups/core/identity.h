@@ -23,7 +23,8 @@ bool backup_has_shrunk(const Skep__BackupSnapshot *before, uint64_t size_bytes,
                        const Skep__BackupFiles *files);
 /* Returns what a record keeps of the last snapshot of former data. */
 Skep__BackupSnapshot *backup_former_of(struct arena *a, const Skep__BackupSnapshot *last);
-/* Returns an identity that no other data has. */
+/* Returns an identity that no other data has. It tells a recovery which backup has first seen the
+ * data, so the same arguments must give the same result in every version. */
 char *backup_new_identity(struct arena *a, const char *run_id, const char *path);
 
 /* Returns the manifest of a COMPLETE job, with the identities of its snapshots. For each of these,

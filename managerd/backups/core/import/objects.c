@@ -157,17 +157,18 @@ static void import_cluster(struct import *im, const void *object)
 
 /* Returns the snapshot before the newest one at a path, if the newest has put new data in its
  * place. A restore does that on purpose, but a dump may have been made before anybody loaded it. */
-static const Skep__BackupSnapshot *find_replaced(struct restore_range range,
+static const Skep__BackupSnapshot *find_replaced(struct arena *a, struct restore_range range,
                                                  const Skep__BackupSnapshot *newest,
                                                  const Skep__BackupRecord *record)
 {
     const Skep__BackupSnapshot *before = NULL;
 
+    /* The earlier snapshots of the same data may all have expired. */
+    if (strcmp(newest->identity, backup_new_identity(a, newest->run_id, newest->item->path)) != 0)
+        return NULL;
     for (size_t i = 0; i < range.count; i++) {
         const Skep__BackupSnapshot *s = range.snapshots[i];
 
-        if (s != newest && strcmp(s->identity, newest->identity) == 0)
-            return NULL;
         if (s != newest && before == NULL && strcmp(s->item->path, newest->item->path) == 0)
             before = s;
     }
@@ -196,7 +197,7 @@ Skep__BackupSnapshot *import_former_data(struct import *im, const char *path)
         found = restore_newest_of(im->range, recorded->identity);
     /* A state is stored before the end of its backup, so it lacks what that has found. */
     if (found == NULL && strcmp(newest->run_id, im->source->state->run_id) == 0)
-        found = find_replaced(im->range, newest, it != NULL ? it->record : NULL);
+        found = find_replaced(im->arena, im->range, newest, it != NULL ? it->record : NULL);
     if (found == NULL || strcmp(found->identity, newest->identity) == 0)
         return NULL;
     return backup_former_of(im->arena, found);

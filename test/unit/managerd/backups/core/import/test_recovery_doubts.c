@@ -1,4 +1,5 @@
 /* Tests what a recovery does with backups that may not have the data that its operator wants. */
+#include "managerd/backups/core/identity.h"
 #include "test/lib/recovery_rig.h"
 
 #define RECORD "records[0].item.type=DUMP records[0].item.path=/skep/dumps/db "
@@ -9,11 +10,16 @@ FIXTURE(setup, teardown);
 
 static const struct {
     const char *record;
+    bool is_new; /* the newest dump is the first of its data */
     bool is_suspect;
 } dumps[] = {
-    { RECORD "records[0].succeeded_at=2h records[0].former.identity=real", true },
-    { RECORD "records[0].succeeded_at=1h", true },  /* the state's own backup has found it */
-    { RECORD "records[0].succeeded_at=2h", false }, /* accepted after a backup that has expired */
+    { RECORD "records[0].succeeded_at=2h records[0].former.identity=real", false, true },
+    { RECORD "records[0].succeeded_at=1h", true, true }, /* the state's own backup has found it */
+    { RECORD "records[0].succeeded_at=2h", false,
+      false }, /* accepted after a backup that has expired */
+    { RECORD "records[0].succeeded_at=2h", true, false },   /* an empty dump has expired */
+    { RECORD "records[0].succeeded_at=30m", false, false }, /* the clock was behind */
+    { RECORD "records[0].succeeded_at=0", false, false },   /* `down` and `up` renew the record */
 };
 
 TEST_LOOP(a_recovery_knows_that_the_newest_dump_is_other_data, 0, ARRAY_LEN(dumps))
@@ -26,6 +32,9 @@ TEST_LOOP(a_recovery_knows_that_the_newest_dump_is_other_data, 0, ARRAY_LEN(dump
     spec_set_all(&snapshots[0]->base, &old.arena, "taken_at=3h");
     spec_set_all(&snapshots[1]->base, &old.arena,
                  "taken_at=3h id=small identity=other size_bytes=1");
+    if (dumps[_i].is_new)
+        snapshots[1]->identity =
+            backup_new_identity(&old.arena, snapshots[1]->run_id, snapshots[1]->item->path);
     spec_set_all(&snapshots[2]->base, &old.arena,
                  "taken_at=1h id=good identity=real size_bytes=99 run_id=earlier");
     recover_fully(NULL);
