@@ -13,6 +13,18 @@
 /* The manifest has to fit on restic's command line. */
 enum { REVISIONS_BYTES_MAX = 200 << 10, STACKS_MAX = 1000 };
 
+/* A replica's volume may have begun anew on another node. A restore must count there too, or an
+ * earlier one onto that node would be taken for the last. */
+static bool is_same_place(const Skep__BackupStep *step, const Skep__BackupStep *upload)
+{
+    const Skep__BackupItem *restored = step->snapshot->item, *item = upload->snapshot->item;
+
+    return strcmp(restored->name, item->name) == 0 &&
+           (strcmp(step->node_id, upload->node_id) == 0 ||
+            (item->type == ITEM(VOLUME) && item->slot != 0 && restored->slot == item->slot &&
+             strcmp(restored->service, item->service) == 0));
+}
+
 static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *upload)
 {
     const Skep__BackupSnapshot *s = upload->snapshot;
@@ -30,9 +42,7 @@ static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *up
                text_list_has(step->service_ids, step->n_service_ids, upload->service_ids[0]);
     if (step->snapshot->item->type != s->item->type)
         return false;
-    return strcmp(step->copy_id, s->source) == 0 ||
-           (strcmp(step->node_id, upload->node_id) == 0 &&
-            strcmp(step->snapshot->item->name, s->item->name) == 0);
+    return strcmp(step->copy_id, s->source) == 0 || is_same_place(step, upload);
 }
 
 /* Returns what the last stored restore has put in the place of the upload's data, or NULL. */
