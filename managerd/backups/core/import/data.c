@@ -248,10 +248,11 @@ static void give_way(struct import *im, const Skep__Volume *former, const Skep__
 }
 
 /* Returns the node of a volume of the item's group that still exists, or NULL. A task needs all of
- * them on one node, and one without a backup has to stay where it is. */
+ * them on one node, and one without a backup has to stay where it is. If that one is lost, the
+ * stack's next restore brings it back there. */
 static const char *node_of_group(struct import *im, const struct backup_item *it)
 {
-    const char *first = NULL;
+    const char *first = NULL, *of_lost = NULL;
 
     for (const struct backup_item *other = im->items.items;
          other < im->items.items + im->items.count; other++) {
@@ -259,14 +260,18 @@ static const char *node_of_group(struct import *im, const struct backup_item *it
                                     ? present_volume(im, other->volume)
                                     : NULL;
 
-        if (v == NULL || volume_is_gone(im->trial, v) ||
-            !import_node_is_usable(store_node(im->trial, v->holder->node_id)))
+        if (v == NULL || !import_node_is_usable(store_node(im->trial, v->holder->node_id)))
             continue;
-        if (import_part_of(im, other).snapshot->id[0] == '\0')
+        bool stays = import_part_of(im, other).snapshot->id[0] == '\0';
+
+        if (volume_is_gone(im->trial, v))
+            of_lost = stays && !import_is_whole(im) ? v->holder->node_id : of_lost;
+        else if (stays)
             return v->holder->node_id;
-        first = first != NULL ? first : v->holder->node_id;
+        else if (first == NULL)
+            first = v->holder->node_id;
     }
-    return first;
+    return first != NULL ? first : of_lost;
 }
 
 static void restore_volume(struct import *im, const struct backup_item *it)
