@@ -13,6 +13,7 @@
 
 #define DAY_NS (24 * 3600 * TEXT_NS_PER_S)
 #define WEB_SERVICE "shop_web"
+#define READER_SERVICE "shop_audit"
 
 enum datum_index { DATA, WAL, UPLOADS, POSTS, TABLES, SCRATCH, DATA_COUNT };
 enum datum_kind { IN_VOLUME, IN_FOLDER, ONLY_DUMPED, IN_UNTIED_FOLDER };

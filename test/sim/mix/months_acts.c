@@ -57,6 +57,14 @@ static bool has_stack(const struct site *s, enum datum_index d)
 /* The operator starts what no backup can bring back, and loads the dump into a new cluster. */
 static void start_the_rest(struct site *s, const char *stack)
 {
+    const Skep__Service *reader = world_service(&s->world, READER_SERVICE);
+
+    /* While a service stays stopped, "the same command continues the recovery"
+     * (docs/reference/restores.md). */
+    if (reader != NULL && reader->run_state == SKEP__RUN_STATE__RUN_STOPPED &&
+        (stack == NULL || strcmp(stack, "shop") == 0) &&
+        world_service_run(&s->world, READER_SERVICE, false) < 0)
+        months_tell(s, "refused: %s", s->world.e.message);
     for (enum datum_index d = 0; d < DATA_COUNT; d++) {
         if (!site_has(s, d) || site_host(s, d) != NO_HOST ||
             (stack != NULL && strcmp(stack, months_data[d].stack) != 0))

@@ -1,6 +1,7 @@
 /* Checks K8 to K14 (test/sim/README.md). The rules know what each snapshot truly holds, when it was
  * truly made, and by which cluster. They read no identity, sequence number or claim. */
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/volume_use.h"
 #include "test/sim/mix/months.h"
 
 #define EACH_SNAPSHOT(x, m)                                                                        \
@@ -109,7 +110,9 @@ static void take_note(struct site *s, struct sim_snapshot *x)
     n->used_at = n->datum >= 0 ? n->moment : 0;
     for (const struct sim_snapshot *y = x->older; y != NULL && n->used_at == 0 && x->state == NULL;
          y = y->older) {
-        if (site_sees(s, y) && origin_of(y) == origin_of(x) && strcmp(name_of(y), name_of(x)) == 0)
+        if (site_sees(s, y) && origin_of(y) == origin_of(x) &&
+            (strcmp(name_of(y), name_of(x)) == 0 ||
+             y->content.payload.version == x->content.payload.version))
             n->used_at = note_of(y)->used_at;
     }
     months_tell(s, "snapshot of %s: data %u, version %u%s", name_of(x), origin_of(x),
@@ -193,15 +196,25 @@ static void check_datum(struct site *s, enum datum_index d)
 
 /* ---- what is removed ---- */
 
+/* "For `rm`, the data of a removed volume, the dump of a removed service, and a folder that no
+ * service uses are former data too" (docs/reference/backups.md). */
+static bool is_present(const struct site *s, const struct sim_snapshot *x, enum datum_index d)
+{
+    return x == s->watches[d].known &&
+           (site_has(s, d) || (months_data[d].kind == IN_VOLUME &&
+                               volume_first_named(s->world.store, name_of(x)) != NULL));
+}
+
 static void check_removal(struct site *s, const struct sim_snapshot *x, int asked)
 {
     months_tell(s, "removed: %s, version %u", name_of(x), x->content.payload.version);
     if (s != s->m->owner || (x->counts && !site_sees(s, x)))
         months_break(s->m, "K11: a cluster removes another one's backup of %s", name_of(x));
-    else if (is_last(s, x) &&
-             (asked < 0 || note_of(x)->datum != asked || x == s->watches[asked].known))
+    else if (is_last(s, x) && (asked < 0 || note_of(x)->datum != asked || is_present(s, x, asked)))
         months_break(s->m, "K9: the last backup of data %u in %s is removed", origin_of(x),
                      name_of(x));
+    if (asked >= 0 && x == s->watches[asked].known && !site_has(s, asked))
+        s->watches[asked].known = NULL; /* the next backup has nothing to compare with */
 }
 
 void rules_observe(struct site *s, int asked)
@@ -305,29 +318,49 @@ static bool is_asked_for(const struct attempt *a, enum datum_index d)
     return a->stack == NULL || strcmp(a->stack, months_data[d].stack) == 0;
 }
 
-/* A service that comes back from an older state mounts the name that it had then. */
-static const struct sim_snapshot *expected(const struct site *s, const struct attempt *a,
-                                           enum datum_index d)
+static const struct sim_snapshot *newest_named(const struct site *s, const struct attempt *a,
+                                               const char *name)
 {
     EACH_SNAPSHOT(x, s->m)
     {
         if (is_there(s, x) && note_of(x)->moment <= a->moment &&
-            (!a->names_run || note_of(x)->moment == a->moment) &&
-            strcmp(name_of(x), s->watches[d].name) == 0)
+            (!a->names_run || note_of(x)->moment == a->moment) && strcmp(name_of(x), name) == 0)
             return x;
     }
-    return site_newest(s, d, a->moment);
+    return NULL;
 }
 
-/* A volume that a rename has left behind has later backups, with its last writes. */
-static bool is_from(const struct site *s, const struct sim_snapshot *wanted, unsigned version)
+/* A service that comes back from an older state mounts the name that it had then. A volume that a
+ * rename has left behind has later backups, with its last writes. */
+static const struct sim_snapshot *expected(const struct site *s, const struct attempt *a,
+                                           enum datum_index d)
 {
-    for (const struct sim_snapshot *x = s->m->repository.newest; x != wanted; x = x->older) {
-        if (is_there(s, x) && note_of(x)->datum < 0 && x->content.payload.version == version &&
-            origin_of(x) == origin_of(wanted) && strcmp(name_of(x), name_of(wanted)) == 0)
-            return true;
+    const struct sim_snapshot *own = newest_named(s, a, s->watches[d].name);
+    const struct sim_snapshot *used = site_newest(s, d, a->moment);
+
+    if (own != NULL || used == NULL || (a->names_run && note_of(used)->moment != a->moment))
+        return own;
+    return newest_named(s, a, name_of(used));
+}
+
+/* "A task's volumes and folders come from the newest backup that has all of them"
+ * (docs/reference/restores.md). */
+static const struct sim_snapshot *expected_together(const struct site *s, struct attempt a,
+                                                    enum datum_index d)
+{
+    const struct sim_snapshot *own = expected(s, &a, d);
+
+    if (own == NULL || a.imports || a.continues || a.names_run || (d != DATA && d != WAL))
+        return own;
+    const struct sim_snapshot *x = own, *other;
+
+    while (x != NULL && (other = expected(s, &a, d == DATA ? WAL : DATA)) != NULL) {
+        if (note_of(x)->moment == note_of(other)->moment)
+            return x;
+        a.moment = MIN(note_of(x)->moment, note_of(other)->moment);
+        x = expected(s, &a, d);
     }
-    return wanted->content.payload.version == version;
+    return own;
 }
 
 static bool service_lacks_backup(const struct site *s, const struct attempt *a, enum datum_index d)
@@ -342,7 +375,7 @@ static bool service_lacks_backup(const struct site *s, const struct attempt *a, 
 
 static void check_files(struct site *s, const struct attempt *a, enum datum_index d)
 {
-    const struct sim_snapshot *wanted = expected(s, a, d);
+    const struct sim_snapshot *wanted = expected_together(s, *a, d);
     const struct folder *f = site_folder(s, d);
     const char *error = error_of(s, a);
     struct watch *w = &s->watches[d];
@@ -352,10 +385,13 @@ static void check_files(struct site *s, const struct attempt *a, enum datum_inde
         return;
     if (f == NULL) {
         w->changes += a->stack != NULL ? 2 : 0; /* it may have got a part of its data */
-        if (!may_fail)
+        /* "Data that is newer than the backup [...] stays and gets only a note"
+         * (docs/reference/restores.md). If that data is lost, its service goes on waiting. */
+        if (!may_fail &&
+            !(a->names_run && a->before[d].version == 0 && service_lacks_backup(s, a, d)))
             months_break(s->m, "K12: %s does not come back: %s", w->name,
                          error[0] != '\0' ? error : "its service does not run");
-    } else if (is_from(s, wanted, f->content.payload.version)) {
+    } else if (f->content.payload.version == wanted->content.payload.version) {
         w->known = wanted;
         if (w->changes == 1 && w->lost_origin == origin_of(wanted) && a->datum >= 0)
             w->changes = 0;

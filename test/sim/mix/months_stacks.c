@@ -142,7 +142,7 @@ static void deploy_shop(struct site *s, bool migration_fails)
 
     deploy(s, "shop_db", mount_text(s, DATA), mount_text(s, WAL));
     if (m->has_reader)
-        deploy(s, "shop_audit", mount_text(s, DATA),
+        deploy(s, READER_SERVICE, mount_text(s, DATA),
                " task.container.mounts[0].read_only=true backup.schedule=@weekly");
     deploy(s, "shop_migrate", " task.restart.condition=RESTART_NONE task.restart.may_exit=true",
            arena_printf(&m->arena, " task.container.image=migrate:%u-%s", ++m->release,

@@ -116,6 +116,26 @@ TEST(a_repeated_recovery_finds_backups_that_are_dated_ahead)
     ck_assert_str_eq(result.broken, "");
 }
 
+TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 16)
+{
+    static const uint64_t seeds[] = {
+        43605321522319, 45214915538882, /* `backup rm` names the dump of a removed service */
+        45214915538890, 7310000467,     /* it names a folder without a service, a removed volume */
+        45214915538902,                 /* the newest backups lack one of a task's volumes */
+        45214915539055,                 /* so does the backup that an ID names */
+        7310001413,                     /* a lost volume is newer than that backup */
+        7310000758,                     /* a reader stays stopped after its stack has come back */
+        7320000875,     7320001441,     /* a rename leaves a restored or emptied volume behind */
+        43605321522290,                 /* a recovery finds former data that is dated ahead */
+        7310001472,                     /* it finds accepted former data after `down` and `up` */
+        7310001291,     7310001380,     /* a volume begins anew on the node of an older restore */
+        7320001114,                     /* a stack comes back beside a lost volume without backup */
+        7310001025,                     /* a task's volumes have several backups apart */
+    };
+
+    ck_assert_str_eq(mix_run_months(seeds[_i], NULL).broken, "");
+}
+
 TEST(an_update_completes_on_a_day_that_the_clock_repeats)
 {
     const struct mix_result result = mix_run(UINT64_C(9007199254739407), NULL);
