@@ -176,6 +176,10 @@ static const Skep__BackupSnapshot *find_replaced(struct arena *a, struct restore
         (strcmp(before->restore_id, newest->restore_id) != 0 &&
          newest->item->type != SKEP__BACKUP_ITEM__TYPE__DUMP))
         return NULL;
+    /* A cluster that takes its repository back may give the same data a new identity. */
+    if (strcmp(before->source, newest->source) == 0 &&
+        !backup_has_shrunk(before, newest->size_bytes, newest->files))
+        return NULL;
     /* If the state knows of a backup in between, which has expired, it knows of the change too. The
      * times of 0.4.0's snapshots are whole seconds. */
     if (record != NULL && record->succeeded_at - before->taken_at >= TEXT_NS_PER_S)

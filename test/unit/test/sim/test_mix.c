@@ -116,7 +116,7 @@ TEST(a_repeated_recovery_finds_backups_that_are_dated_ahead)
     ck_assert_str_eq(result.broken, "");
 }
 
-TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 16)
+TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 17)
 {
     static const uint64_t seeds[] = {
         43605321522319, 45214915538882, /* `backup rm` names the dump of a removed service */
@@ -131,6 +131,7 @@ TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 16)
         7310001291,     7310001380,     /* a volume begins anew on the node of an older restore */
         7320001114,                     /* a stack comes back beside a lost volume without backup */
         7310001025,                     /* a task's volumes have several backups apart */
+        7340000254,                     /* a recovery follows the first backup after a take-over */
     };
 
     ck_assert_str_eq(mix_run_months(seeds[_i], NULL).broken, "");

@@ -36,7 +36,7 @@ TEST_LOOP(a_recovery_knows_that_the_newest_dump_is_other_data, 0, ARRAY_LEN(dump
         snapshots[1]->identity =
             backup_new_identity(&old.arena, snapshots[1]->run_id, snapshots[1]->item->path);
     spec_set_all(&snapshots[2]->base, &old.arena,
-                 "taken_at=1h id=good identity=real size_bytes=99 run_id=earlier");
+                 "taken_at=1h id=good identity=real size_bytes=99999 run_id=earlier");
     recover_fully(NULL);
     const Skep__BackupSnapshot *former = backup_repository(now->s)->records[0]->former;
 
