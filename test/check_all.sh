@@ -18,9 +18,7 @@ part makefile test/test_makefile.sh
 part fuzz env FUZZ_RUNS=50000 FUZZ_SLOW_RUNS=5000 test/fuzz/run.sh
 part "more seeds" build/release/sim --seeds 101..5000 -j"$jobs"
 part "more mix" build/release/mix --seeds 501..5000 -j"$jobs"
-# Seed 870 is in test/search/known_failures.txt.
-part "mix mirrors" build/release/mix --mirrors --seeds 301..869 -j"$jobs"
-part "more mirrors" build/release/mix --mirrors --seeds 871..1000 -j"$jobs"
+part "mix mirrors" build/release/mix --mirrors --seeds 301..1000 -j"$jobs"
 part "mix releases" build/release/mix --releases --seeds 51..150 -j"$jobs"
 part "mix joined" build/release/mix --seeds 200001..202000 -j"$jobs"
 part "mix unfit" build/release/mix --unfit --seeds 430001..430700 -j"$jobs"

@@ -22,6 +22,9 @@ my %only = (
     (map { $_ => 'common/random.c' } qw(getrandom getentropy)),
 );
 
+# What makes a host delete a copy or a mirror's disk. Other code may only take such a wish back, or pass the gate's answer on.
+my $destroys = qr/((->|\.)removing|->remove|\b(c|copy|copies\[\w+\])->named)\s*\|?=(?!=|\s*(false;|discard_removes_former\())|REMOVE_COPY/;
+
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
 my $core = qr{^(?!test/).*\b(core|model|parse|raft|store)/|^agentd/networks/dns/(codec|answer)\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(alike arena assert backoff buf crc32c err pattern flags hash id ip map mem message prng
@@ -253,6 +256,8 @@ sub check_calls {
             my $home = $only{$call} // ($file =~ m{^test/} ? undef : $only_in_product{$call});
             finding($file, $i + 1, "$call() belongs in $home") if $home && !grep { $_ eq $file } split / /, $home;
         }
+        finding($file, $i + 1, "only managerd/model/discard.c decides that data is destroyed")
+            if $file =~ m{^managerd/(?!model/discard\.c$)} && $code[$i] =~ $destroys;
         finding($file, $i + 1, "typedef struct") if $code[$i] =~ /\btypedef\s+struct\b/;
         finding($file, $i + 1, "a pure core has no static variable")
             if $file =~ $core && $code[$i] =~ /^\s*static\s+(?!const\b|inline\b)[^()]*(;|=)\s*/ && $code[$i] !~ /\bconst\b/;

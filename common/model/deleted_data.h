@@ -5,6 +5,8 @@
 #include "common/model/data.h"
 #include "common/text.h"
 
+#define DELETED_KEPT_NS (INT64_C(24) * 3600 * 1000000000)
+
 /* Tells whether v was removed, and its record stays only for copies that are kept for a time. */
 static inline bool volume_is_deleted(const Skep__Volume *v)
 {

@@ -46,6 +46,24 @@ const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m)
     return NULL;
 }
 
+const Skep__MirrorSide *mirror_former_side_on(const Skep__Mirror *m, const char *node_id)
+{
+    for (size_t i = 0; i < m->n_former_sides; i++) {
+        if (strcmp(m->former_sides[i]->node_id, node_id) == 0)
+            return m->former_sides[i];
+    }
+    return NULL;
+}
+
+const Skep__MirrorSide *mirror_former_copy(const Skep__Mirror *m)
+{
+    for (size_t i = m->n_former_sides; i-- > 0 && m->formatted;) {
+        if (m->former_sides[i]->whole)
+            return m->former_sides[i];
+    }
+    return NULL;
+}
+
 bool mirror_side_is_current(const Skep__MirrorSide *side)
 {
     return side != NULL && side->state == MIRROR_STATE(CURRENT);

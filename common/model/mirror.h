@@ -38,6 +38,9 @@ const char *mirror_name_of_spec(const Skep__ServiceSpec *spec);
 const Skep__MirrorSide *mirror_side_on(const Skep__Mirror *m, const char *node_id);
 const Skep__MirrorSide *mirror_active_side(const Skep__Mirror *m);
 const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m);
+const Skep__MirrorSide *mirror_former_side_on(const Skep__Mirror *m, const char *node_id);
+/* Returns the latest former side that is whole. It has all writes until its `since`. */
+const Skep__MirrorSide *mirror_former_copy(const Skep__Mirror *m);
 
 /* Tells whether the side, which may be NULL, has every acknowledged write. */
 bool mirror_side_is_current(const Skep__MirrorSide *side);

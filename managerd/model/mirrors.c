@@ -9,6 +9,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
 #include "common/message.h"
+#include "managerd/model/volume_identity.h"
 
 enum { RETIRED_ID_CHARS = 12 };
 
@@ -162,11 +163,39 @@ bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v)
     return m != NULL && !mirrors_is_lost(s, m) && !volume_is_missing(v);
 }
 
+/* DRBD's own record of what the side lacks has gone to its successor. */
+bool mirrors_can_return(const struct store *s, const Skep__Mirror *m, const Skep__MirrorSide *side)
+{
+    return side->whole && mirrors_prove(s, m) && mirrors_node_proves(store_node(s, side->node_id));
+}
+
+const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *best = mirror_standby_side(m);
+
+    if (best != NULL && (!best->whole || store_node(s, best->node_id) == NULL))
+        best = NULL;
+    for (size_t i = m->n_former_sides; i-- > 0 && !mirror_side_is_current(best);) {
+        const Skep__MirrorSide *side = m->former_sides[i];
+        const Skep__Node *node = store_node(s, side->node_id);
+
+        if (node != NULL && mirrors_can_return(s, m, side) &&
+            mirror_side_on(m, side->node_id) == NULL &&
+            (best == NULL || (node_is_ready(node) && !node_is_ready(store_node(s, best->node_id)))))
+            best = side;
+    }
+    return best;
+}
+
 const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirror *m)
 {
-    const Skep__MirrorSide *side = mirrors_is_lost(s, m) ? mirror_standby_side(m) : NULL;
+    return mirrors_is_lost(s, m) ? mirrors_fallback(s, m) : NULL;
+}
 
-    return side != NULL && side->whole && store_node(s, side->node_id) != NULL ? side : NULL;
+bool mirrors_is_short(const Skep__Mirror *m)
+{
+    return m->free_bytes < (m->used_bytes + m->free_bytes) / 100 * MIRRORS_SHORT_PERCENT ||
+           m->free_inodes < (m->used_inodes + m->free_inodes) / 100 * MIRRORS_SHORT_PERCENT;
 }
 
 uint64_t mirrors_free_bytes(const Skep__Mirror *m)
@@ -220,6 +249,33 @@ static bool is_named(const Skep__Mirror *m, const char *name)
 static bool lies_on(const Skep__Mirror *m, const Skep__Volume *v)
 {
     return v != NULL && v->mirror_id[0] != '\0' && strcmp(v->mirror_id, m->id) == 0;
+}
+
+static bool names(const char *mirror_id, const Skep__Mirror *m)
+{
+    return strcmp(mirror_id, m->id) == 0;
+}
+
+/* The record of an anonymous volume names its mirror only when a host has listed it. */
+static bool may_lie_on(const Skep__Volume *v, const Skep__Mirror *m)
+{
+    return v->anonymous && v->mirror_id[0] == '\0' && !volume_has_existed(v) &&
+           strcmp(v->stack, m->stack) == 0 && mirror_side_on(m, v->holder->node_id) != NULL;
+}
+
+bool mirrors_has_data(const struct store *s, const Skep__Mirror *m, bool only_claimed)
+{
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        if (names(v->mirror_id, m) && (v->n_claims > 0 || !only_claimed))
+            return true;
+        if (!only_claimed && may_lie_on(v, m))
+            return true;
+        for (size_t i = 0; i < v->n_copies && !only_claimed; i++) {
+            if (names(v->copies[i]->mirror_id, m))
+                return true;
+        }
+    }
+    return false;
 }
 
 struct mirrors_volumes mirrors_volumes_of(struct arena *a, const struct store *s,

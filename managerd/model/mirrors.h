@@ -48,11 +48,22 @@ bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
 bool mirrors_is_stranded(const struct store *s, const Skep__Mirror *m);
 /* Tells whether a mirror still has v's data, even if v's holder is lost. */
 bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v);
-/* Returns the stale side of a lost mirror if a node still has a whole copy there, or NULL. */
+/* Tells whether a former side has a whole copy, and could become a side again. */
+bool mirrors_can_return(const struct store *s, const Skep__Mirror *m, const Skep__MirrorSide *side);
+/* Returns the whole copy on a node of the cluster that a failover would take, or NULL: the standby
+ * side, or else a former one. */
+const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirror *m);
+/* Returns that copy if the mirror is lost, and otherwise NULL. */
 const Skep__MirrorSide *mirrors_remnant(const struct store *s, const Skep__Mirror *m);
 
 /* Returns the room for further data; an estimate until the host has reported it. */
 uint64_t mirrors_free_bytes(const Skep__Mirror *m);
+/* Tells whether less than this share of its bytes or inodes is free. */
+enum { MIRRORS_SHORT_PERCENT = 10 };
+bool mirrors_is_short(const Skep__Mirror *m);
+
+/* A mirror that has lost its name has this label until its host has listed it as empty. */
+#define MIRRORS_AWAITS_LIST "skep.awaits-list"
 
 /* ---- what restored managers do not know yet; a label on the mirror says so ---- */
 
@@ -66,7 +77,10 @@ void mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bo
 /* Tells whether the mirror, which may be NULL, may have data that the store has no record of. */
 bool mirrors_may_hide_data(const struct store *s, const Skep__Mirror *m);
 
-/* ---- what belongs to a mirror; both read all objects of a kind ---- */
+/* ---- what belongs to a mirror; these read all objects of a kind ---- */
+
+/* Tells whether a record names the mirror. Copies count, also those that moves are filling. */
+bool mirrors_has_data(const struct store *s, const Skep__Mirror *m, bool only_claimed);
 
 struct mirrors_volumes {
     const Skep__Volume **items;

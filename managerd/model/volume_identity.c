@@ -4,6 +4,7 @@
 
 #include "common/model/node.h"
 #include "common/text.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
 
@@ -118,8 +119,11 @@ void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volum
         Skep__VolumeCopy *c = volume_add_copy(env, a, v, from->copies[i]->host);
 
         *c = *from->copies[i];
-        c->removing |= c->role == ROLE(INCOMING);
-        c->role = ROLE(SUPERSEDED);
+        discard_supersede_copy(c);
+        if (from->copies[i]->role == ROLE(INCOMING)) {
+            c->absent = true;
+            discard_copy(c);
+        }
     }
 }
 
@@ -143,8 +147,10 @@ void volume_cancel_refresh(struct arena *a, Skep__Volume *v)
         return;
     v->operation = NULL;
     volume_edit_copies(a, v);
-    for (size_t i = 0; i < v->n_copies; i++)
-        v->copies[i]->removing |= v->copies[i]->role == ROLE(INCOMING);
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (v->copies[i]->role == ROLE(INCOMING))
+            discard_copy(v->copies[i]);
+    }
 }
 
 void volume_start_anew(const struct core_env *env, struct arena *a, Skep__Volume *v)
@@ -153,7 +159,7 @@ void volume_start_anew(const struct core_env *env, struct arena *a, Skep__Volume
     volume_edit_copies(a, v);
     for (size_t i = 0; i < v->n_copies; i++) {
         if (v->copies[i]->role != ROLE(INCOMING))
-            v->copies[i]->role = ROLE(SUPERSEDED);
+            discard_supersede_copy(v->copies[i]);
     }
     v->missing = false;
     v->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
@@ -271,13 +277,6 @@ int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeC
 bool volume_is_gone(const struct store *s, const Skep__Volume *v)
 {
     return volume_is_missing(v) || store_node(s, v->holder->node_id) == NULL;
-}
-
-bool volume_spares_copy(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c)
-{
-    return c->removing && !c->in_engine &&
-           (c->role == ROLE(STANDBY) || c->role == ROLE(INCOMING)) && v->n_claims > 0 &&
-           (node_is_down(store_node(s, v->holder->node_id)) || volume_is_missing(v));
 }
 
 bool volume_is_awaited(const struct store *s, const Skep__Volume *v)

@@ -56,9 +56,6 @@ int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeC
 const Skep__Volume *volume_twin(const struct store *s, const Skep__Volume *v);
 /* Tells whether v is missing, or its node was removed. */
 bool volume_is_gone(const struct store *s, const Skep__Volume *v);
-/* Tells whether a copy that no operator has named is not removed after all, because v is out of
- * reach: a replaced standby copy, or one whose last pass may have completed. */
-bool volume_spares_copy(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c);
 /* Tells whether v is missing, and a service waits for it. No other task may then create it anew. */
 bool volume_is_awaited(const struct store *s, const Skep__Volume *v);
 /* Tells whether v is more than a claim on a volume that its first task has yet to create. */

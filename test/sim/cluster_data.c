@@ -155,10 +155,14 @@ static bool disk_has(const struct data *m, const struct disk *disk, const char *
 
 void data_replace(struct data *m, struct folder *f, struct content with)
 {
+    enum { PROOF_MS = 3000 };
+    const struct truth *t = data_truth(m, f->volume);
     size_t write = f->content.last_write;
-    bool harmless = m->trusting || write <= data_truth(m, f->volume)->given_up ||
-                    includes(m, with.last_write, write);
+    bool harmless = m->trusting || write <= t->given_up || includes(m, with.last_write, write);
 
+    /* "A host that loses its data in the seconds after that proof is noticed too late"
+     * (docs/reference/volumes.md). */
+    harmless |= t->proven_ms + PROOF_MS > m->now_ms && includes(m, t->proven, write);
     f->content = with;
     for (size_t i = 0; i < m->named_count && !harmless; i++)
         harmless = id_equal(&m->named[i], &f->copy);

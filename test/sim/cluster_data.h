@@ -57,6 +57,8 @@ struct disk {
 struct truth {
     char name[DATA_NAME_BYTES];
     size_t last_write;
+    size_t proven;       /* the last write that a holder has shown for the sake of a removal, */
+    uint64_t proven_ms;  /* and when */
     size_t given_up;     /* V4 does not protect the writes up to this one */
     bool takes_any;      /* the next container that finds other data goes on with it */
     bool keeps_no_file;  /* its program has emptied it */
@@ -73,6 +75,7 @@ struct data {
     size_t write_count, write_capacity;
     struct id *named; /* copies that commands have named for removal */
     size_t named_count;
+    uint64_t now_ms;
     bool trusting;    /* V1 and V4 do not apply, because other rules judge the payloads */
     char broken[400]; /* the first rule that was broken */
 };

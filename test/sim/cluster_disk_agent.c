@@ -164,6 +164,11 @@ static bool is_hidden(const struct disk_host *h, const Skep__VolumeStep *step)
            strcmp(f->mirror.s, step->copy_mirror_id) != 0;
 }
 
+static bool is_proof(const Skep__VolumeStep *step)
+{
+    return step->action == ACTION(MARK) && step->expected->wanted_generation == 0;
+}
+
 /* Returns the step's volume with the wanted generation, or NULL if it is not the expected one. */
 static struct folder *confirm(struct disks *d, struct disk_host *h, const Skep__VolumeStep *step)
 {
@@ -174,6 +179,10 @@ static struct folder *confirm(struct disks *d, struct disk_host *h, const Skep__
         return NULL;
     const Skep__FoundMark found = folder_mark(f);
 
+    if (is_proof(step)) {
+        data_truth(&d->data, f->volume)->proven = f->content.last_write;
+        data_truth(&d->data, f->volume)->proven_ms = d->world->now_ms;
+    }
     if (step->expected != NULL && knows_marks(h) && !h->full &&
         volume_mark_is_due(step->expected, &found)) {
         if (f->content.identity.s[0] == '\0')
@@ -353,7 +362,8 @@ static void run_job(struct disks *d, struct disk_host *h, struct disk_job *j)
         fail(j, "bad luck", true);
     else if (step->action != ACTION(SERVE) && lacks_mirror(h, step))
         fail(j, "the mirror cannot be used", true);
-    else if (step->action == ACTION(MARK) && (confirm(d, h, step) == NULL || h->full))
+    else if (step->action == ACTION(MARK) &&
+             (confirm(d, h, step) == NULL || (h->full && !is_proof(step))))
         fail(j, "the volume cannot be marked", h->full || is_hidden(h, step));
     else if (step->action == ACTION(CHECK_PATHS) && strstr(step->paths[0], h->name) == NULL)
         fail(j, "its bind source does not exist there", false);
@@ -392,6 +402,9 @@ static struct disk_job take_job(struct disks *d, struct disk_host *h, const Skep
     j.status.id = j.step->id;
     if (step->action != ACTION(SERVE))
         j.ticks = 2 + (uint32_t)prng_below(&d->dice, d->ticks_max);
+    /* A removal first takes the copy's name away, and a proof only reads a mark. */
+    if (step->action == ACTION(REMOVE_COPY) || is_proof(step))
+        j.ticks = MIN(j.ticks, 2u);
     return j;
 }
 
@@ -511,6 +524,7 @@ void disk_agent_restart(struct disk_host *h)
 
 void disk_agent_tick(struct disks *d, struct disk_host *h)
 {
+    d->data.now_ms = d->world->now_ms;
     for (size_t i = 0; i < h->agent->container_count; i++)
         run_container(d, h, &h->agent->containers[i]);
     if (h->agent->connected && h->stale)

@@ -124,6 +124,7 @@ static void delete_files(struct drbd *d, struct host *h, struct disk *k)
 {
     const bool had_all = drbd_has_all(d, k->mirror.s);
 
+    truth_on_deletion(d, k);
     free(TAKE_PTR(k->stored));
     k->image = (struct image){ 0 };
     /* No deposed leader lasts until a disk is deleted, which its answers would make again. */

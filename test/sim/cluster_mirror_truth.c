@@ -1,5 +1,6 @@
 /* Checks the rules of cluster_mirrors.h, and sets hosts back. The limits that it allows for are
  * those of "A host that has gone back" in docs/reference/volumes.md. */
+#include "common/model/node.h"
 #include "test/sim/cluster_mirrors_internal.h"
 
 enum { TELLING_STAMPS = 3 }; /* fewer are the last two seconds */
@@ -108,6 +109,31 @@ void truth_on_renewal(struct drbd *d, const struct disk *k)
         fail(d, k, "catches up by checksums without a need");
 }
 
+/* The former side stays "until the new one is current", unless its host's disk is full, and with
+ * 0.6.0 or later on its hosts (docs/reference/volumes.md). */
+static void note_refuge(struct drbd *d, struct disk *k, const Skep__Mirror *m)
+{
+    const Skep__Node *node = store_node(d->w->store, host_of(d, k)->node.s);
+    const bool is_second = mirror_side_is_current(mirror_standby_side(m));
+
+    if (is_second)
+        k->past.is_refuge = side_of(d, k) != NULL;
+    k->past.is_refuge &= m->formatted && !is_in_doubt(d, m);
+    k->past.is_refuge &= k->image.whole && !node_disk_full(node) && !host_of(d, k)->older &&
+                         mirrors_prove(d->w->store, m);
+    k->past.may_renew |= side_of(d, k) == NULL;
+}
+
+void truth_on_deletion(struct drbd *d, struct disk *k)
+{
+    const Skep__Mirror *m = mirrors_get(d->w->store, k->mirror.s);
+
+    if (m != NULL)
+        note_refuge(d, k, m);
+    if (m != NULL && k->past.is_refuge)
+        fail(d, k, "deletes its whole copy before another host has a current one");
+}
+
 static void note_limits(struct drbd *d, struct disk *k, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *side = side_of(d, k);
@@ -131,6 +157,7 @@ void truth_check(struct drbd *d, struct disk *k)
     if (m == NULL || k->stored == NULL)
         return;
     note_limits(d, k, m);
+    note_refuge(d, k, m);
     if (side == NULL || is_in_doubt(d, m))
         return;
     if (side->went_back != NULL && !k->past.set_back && !k->past.suspect)
@@ -151,7 +178,7 @@ void truth_check(struct drbd *d, struct disk *k)
     if (counts && peer != NULL && peer->image.whole && k->stored->epoch == m->epoch &&
         mirror_side_is_current(k->stored->peer) && !is_witnessed(side, &k->image) &&
         k->image.stamp.count > 1)
-        k->past = (struct past){ 0 };
+        k->past = (struct past){ .is_refuge = k->past.is_refuge };
 }
 
 const void *drbd_accept_loss(struct drbd *d, size_t host, const char *mirror_id)

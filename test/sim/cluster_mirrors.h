@@ -6,7 +6,8 @@
  * ones, so there are never two that do. A side that the store calls CURRENT has all of them, and is
  * not mounted while the other one is active. A copy that was set back is not used unless it is said
  * to have gone back, and overwrites no better one. No other copy gets that verdict, or catches up
- * by checksums after a mere reboot. */
+ * by checksums after a mere reboot. A whole disk is deleted only after its successor was current.
+ */
 #ifndef SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 #define SKEP_TEST_SIM_CLUSTER_MIRRORS_H
 

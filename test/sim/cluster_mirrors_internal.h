@@ -55,6 +55,7 @@ struct past {
     bool unwitnessed; /* the managers have no stamp that exposes it */
     bool suspect;     /* it has had an older agent */
     bool may_renew;
+    bool is_refuge; /* it is whole, was current, and no second disk has been current since */
     uint64_t epoch; /* the highest that it has forgotten */
 };
 
@@ -154,6 +155,7 @@ struct truth *truth_of(struct drbd *d, const char *mirror_id);
 bool truth_is_served(struct drbd *d, const struct disk *k);
 void truth_on_write(struct drbd *d, const struct disk *k);
 void truth_on_resync(struct drbd *d, const struct disk *target, const struct disk *source);
+void truth_on_deletion(struct drbd *d, struct disk *k);
 void truth_on_renewal(struct drbd *d, const struct disk *k);
 void truth_check(struct drbd *d, struct disk *k);
 

@@ -73,10 +73,10 @@ static void trace_mirror(FILE *out, const Skep__Mirror *m)
 
 static void trace_copy(FILE *out, const Skep__VolumeCopy *c)
 {
-    fprintf(out, " [%.6s %s on %s %.8s %.4s/%" PRIu64 "%s%s%s]", c->id,
+    fprintf(out, " [%.6s %s on %s %.8s %.4s/%" PRIu64 "%s%s%s%s]", c->id,
             NAME(volume_copy__role, c->role), c->host->node_id, c->mirror_id, c->identity,
             c->generation, c->in_engine ? " in engine" : "", c->absent ? " absent" : "",
-            c->removing ? " removing" : "");
+            c->removing ? " removing" : "", c->spared_until != 0 ? " spared" : "");
 }
 
 static void trace_volume(FILE *out, const Skep__Volume *v)

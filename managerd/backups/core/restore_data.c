@@ -9,6 +9,7 @@
 #include "managerd/backups/core/identity.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/constraint.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -285,7 +286,8 @@ void restore_record_leftover(const struct core_env *env, struct arena *a,
     copy->generation = 1;
     copy->size_bytes = step->snapshot->size_bytes;
     copy->taken_at = step->snapshot->taken_at;
-    copy->removing = true;
+    copy->absent = true; /* it is no state of the volume, and the repository has it */
+    discard_copy(copy);
     if (id_valid(step->aside) && strcmp(old->holder->node_id, node->id) == 0) {
         Skep__VolumeCopy *former = volume_supersede(env, a, &v, old);
 

@@ -70,14 +70,6 @@ static Skep__MirrorAssignment *assign_side(const struct store *s, struct arena *
     return as;
 }
 
-bool assign_removes_former(const struct store *s, const Skep__Mirror *m)
-{
-    const Skep__MirrorSide *active = mirror_active_side(m);
-
-    return !m->formatted ||
-           (active != NULL && mirror_side_is_sound(active) && node_is_ready(node_of(s, active)));
-}
-
 size_t keeper_assignments(const struct store *s, const char *node_id, struct arena *a,
                           Skep__MirrorAssignment ***ret)
 {
@@ -93,7 +85,7 @@ size_t keeper_assignments(const struct store *s, const char *node_id, struct are
             if (!same(m->former_sides[i]->node_id, node_id))
                 continue;
             LIST_ADD(a, count, list, assignment_of(s, a, m, m->former_sides[i]));
-            list[count - 1]->remove = assign_removes_former(s, m);
+            list[count - 1]->remove = discard_removes_former(s, m, m->former_sides[i]);
         }
     }
     *ret = list;

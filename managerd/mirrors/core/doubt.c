@@ -83,12 +83,22 @@ static void adopt_side(struct look *l, const Skep__MirrorSide *told)
 static void adopt(struct look *l, const Skep__MirrorAssignment *as)
 {
     Skep__Mirror *m = l->m;
+    Skep__MirrorSide **known = m->former_sides;
+    size_t known_count = m->n_former_sides;
 
-    m->n_sides = 0;
-    m->sides = NULL;
+    for (size_t i = 0; i < m->n_sides; i++)
+        LIST_ADD(l->arena, known_count, known, m->sides[i]);
+    m->n_sides = m->n_former_sides = 0;
+    m->sides = m->former_sides = NULL;
     adopt_side(l, as->own);
     if (as->peer != NULL)
         adopt_side(l, as->peer);
+    /* Since the backup, a side may have been replaced, and a former one may have returned. */
+    for (size_t i = 0; i < known_count; i++) {
+        if (!same(known[i]->disk_id, as->own->disk_id) &&
+            (as->peer == NULL || !same(known[i]->disk_id, as->peer->disk_id)))
+            mirror_add_former(l->env, l->arena, m, known[i]);
+    }
     m->active_node_id = m->sides[as->active ? 0 : 1]->node_id;
     m->next_node_id = m->wished_node_id = (char *)"";
     m->releasing = m->removing = false;
@@ -227,7 +237,7 @@ static void make_way(const struct look *l, const Skep__Mirror *old, struct store
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(l->arena, &old->base);
 
     m->spec->annotations->name = mirrors_retired_name(l->arena, old);
-    m->removing = true;
+    (void)discard_mirror(l->env->store, m); /* it is not formatted */
     store_tx_update(tx, &m->base, old->meta->version, 0);
     for (size_t i = 0; i < volumes.count; i++) {
         Skep__Volume v = *volumes.items[i];

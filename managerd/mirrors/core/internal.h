@@ -8,6 +8,7 @@
 #include "common/model/node.h"
 #include "managerd/mirrors/core/keeper.h"
 #include "managerd/mirrors/core/rule.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/mirror_hosts.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
@@ -106,11 +107,6 @@ bool look_host_is_back(const struct look *l, const Skep__MirrorSide *side, const
 void look_take_reports(struct look *l);
 void look_take_hangs(struct look *l);
 void look_take_figures(struct look *l);
-
-/* ---- assign.c ---- */
-
-/* While no host serves the data, a former copy may be all that is left of it. */
-bool assign_removes_former(const struct store *s, const Skep__Mirror *m);
 
 /* ---- doubt.c ---- */
 

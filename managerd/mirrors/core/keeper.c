@@ -73,8 +73,7 @@ static void advance(struct look *l)
 
     if (MIRROR_IS(m, REMOVING) && m->n_sides > 0) {
         /* A new volume may have been on its way into the store when the removal was decided. */
-        m->removing = l->volumes.count == 0 || !m->formatted || mirrors_is_lost(l->env->store, m);
-        if (m->removing)
+        if (discard_mirror(l->env->store, m))
             mirror_take_step(l->env, l->arena, m, STEP_START_ANEW);
         return;
     }

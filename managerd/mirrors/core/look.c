@@ -112,8 +112,16 @@ static void follow_host(struct look *l, Skep__MirrorSide *side)
 
 void look_take_reports(struct look *l)
 {
-    for (size_t i = 0; i < l->m->n_former_sides; i++)
-        follow_host(l, l->m->former_sides[i]);
+    for (size_t i = 0; i < l->m->n_former_sides; i++) {
+        Skep__MirrorSide *side = l->m->former_sides[i];
+
+        follow_host(l, side);
+        const Skep__MirrorStatus *status = look_status(l, side);
+
+        /* A disk that is not attached says nothing, unless it is gone. */
+        if (status != NULL && status->disk != MIRROR_DISK(UNKNOWN))
+            side->whole = status->disk == MIRROR_DISK(WHOLE);
+    }
     for (size_t i = 0; i < l->m->n_sides; i++) {
         Skep__MirrorSide *side = l->m->sides[i];
 

@@ -69,17 +69,34 @@ static bool is_named(const Skep__MirrorSide *side, const char *from)
     return same(from, side->hostname) || same(from, side->node_id);
 }
 
+/* Returns the side besides the active one that a failover is about: a former one that `from`
+ * names, or else the best that is whole, or else the standby side. It may be NULL. */
+static const Skep__MirrorSide *second_of(const struct store *s, const Skep__Mirror *m,
+                                         const char *from)
+{
+    const Skep__MirrorSide *standby = mirror_standby_side(m), *best = mirrors_fallback(s, m);
+
+    for (size_t i = 0; i < m->n_former_sides; i++) {
+        const Skep__MirrorSide *side = m->former_sides[i];
+
+        if (is_named(side, from) && side == mirror_former_side_on(m, side->node_id) &&
+            mirror_side_on(m, side->node_id) == NULL && mirrors_can_return(s, m, side))
+            return side;
+    }
+    return best == NULL || (standby != NULL && is_named(standby, from)) ? standby : best;
+}
+
 bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *from)
 {
     const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
     if (m == NULL || (mirrors_is_lost(s, m) && !is_usable(s, mirrors_remnant(s, m))))
         return false;
-    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    const Skep__MirrorSide *active = mirror_active_side(m), *second = second_of(s, m, from);
 
     if (from[0] == '\0')
         return !volume_is_missing(v) || !is_usable(s, active);
-    return (standby != NULL && is_named(standby, from)) ||
+    return (second != NULL && is_named(second, from)) ||
            (active != NULL && is_named(active, from) &&
             (doubt_applies(s, m) || active->went_back != NULL));
 }
@@ -183,12 +200,18 @@ static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
         l.data_at = complete_until(chosen);
     l.forced = true;
     l.m->wished_node_id = (char *)"";
+    const bool returns = chosen != mirror_side_on(m, chosen->node_id);
+
+    if (returns)
+        (void)mirror_return_side(env->core, env->arena, l.m, chosen->node_id);
     if (other != NULL) {
         l.m->active_node_id = other->node_id;
         mirror_take_step(env->core, env->arena, l.m, STEP_FAIL_OVER);
     }
     if (lacks_writes(chosen) || doubt_applies(s, m))
         proof_start_anew(l.m);
+    /* DRBD on the host that is left knows only what its last peer lacked. */
+    ((Skep__MirrorSide *)mirror_side_on(l.m, active->node_id))->unproven |= returns;
     l.m->epoch += doubt_applies(s, m) ? EPOCH_GAP : 0;
     l.m->in_doubt = false;
     l.m->generation = store_cluster(s)->generation;
@@ -202,11 +225,11 @@ static int choose_after_setback(const struct control_env *env, const Skep__Volum
 {
     const Skep__Mirror *m = mirrors_get(env->core->store, v->mirror_id);
     const Skep__MirrorSide *active = mirror_active_side(m);
+    const Skep__MirrorSide *side =
+        is_named(active, from) ? active : second_of(env->core->store, m, from);
 
-    for (size_t i = 0; i < m->n_sides; i++) {
-        if (is_named(m->sides[i], from) && is_usable(env->core->store, m->sides[i]))
-            return go_on_with(env, m, m->sides[i], tx);
-    }
+    if (is_usable(env->core->store, side) && is_named(side, from))
+        return go_on_with(env, m, side, tx);
     return err_set(e, ERR_PRECONDITION,
                    "the copy on %s %s; 'ctl status' shows what is left, and --from must name a "
                    "ready node with a whole copy",
@@ -275,7 +298,7 @@ static int refuse_without_host(const struct control_env *env, const Skep__Volume
                                const Skep__Mirror *m, struct err *e)
 {
     const struct store *s = env->core->store;
-    const Skep__MirrorSide *active = mirror_active_side(m), *standby = mirror_standby_side(m);
+    const Skep__MirrorSide *active = mirror_active_side(m), *standby = second_of(s, m, "");
     bool given_up = node_of(s, active) == NULL && !active->whole;
     bool prefer_standby =
         !has_no_copy(s, standby) &&
@@ -309,16 +332,16 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
 
     if (active == NULL)
         return refuse_unready(v, e);
-    const Skep__MirrorSide *standby = mirror_standby_side(m);
+    const Skep__MirrorSide *standby = mirror_standby_side(m), *second = second_of(s, m, req->from);
     bool doubt = doubt_applies(s, m), stays = is_usable(s, active);
-    const Skep__MirrorSide *chosen = stays ? active : standby, *other = stays ? standby : active;
+    const Skep__MirrorSide *chosen = stays ? active : second, *other = stays ? standby : active;
 
     if (stays && !doubt && active->went_back != NULL)
         return choose_after_setback(env, v, req->from, tx, e);
     if (!doubt && (req->force || active->hangs) && active->whole &&
         !node_is_down(node_of(s, active)))
         return force(env, v, m, tx, e);
-    if (has_no_copy(s, active) && has_no_copy(s, standby) && !mirrors_is_lost(s, m))
+    if (has_no_copy(s, active) && has_no_copy(s, second) && !mirrors_is_lost(s, m))
         return refuse_without_copy(s, m, e);
     if ((stays && !doubt) || other == NULL || (other->whole && !node_is_down(node_of(s, other))))
         return err_set(e, ERR_PRECONDITION,

@@ -212,11 +212,20 @@ static void end_change(Skep__Mirror *draft)
     draft->releasing = false;
 }
 
+void mirror_add_former(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
+                       Skep__MirrorSide *side)
+{
+    /* A stale side keeps the time since which it lacks writes. */
+    if (side->state != MIRROR_STATE(STALE))
+        set_state(env, side, MIRROR_STATE(STALE));
+    side->ticket = 0;
+    LIST_ADD(a, draft->n_former_sides, draft->former_sides, side);
+}
+
 static void retire(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
                    const Skep__MirrorSide *side)
 {
-    set_state(env, side, MIRROR_STATE(STALE));
-    LIST_ADD(a, draft->n_former_sides, draft->former_sides, (Skep__MirrorSide *)side);
+    mirror_add_former(env, a, draft, (Skep__MirrorSide *)side);
     if (draft->sides[0] == side)
         draft->sides[0] = draft->sides[draft->n_sides - 1];
     draft->n_sides--;
@@ -296,6 +305,30 @@ Skep__MirrorSide *mirror_add_side(const struct core_env *env, struct arena *a, S
     set_state(env, side, draft->n_sides == 0 ? MIRROR_STATE(CURRENT) : MIRROR_STATE(STALE));
     if (draft->n_sides == 0)
         draft->active_node_id = side->node_id;
+    LIST_ADD(a, draft->n_sides, draft->sides, side);
+    mirror_renew_key(env, a, draft);
+    draft->epoch++;
+    return side;
+}
+
+Skep__MirrorSide *mirror_return_side(const struct core_env *env, struct arena *a,
+                                     Skep__Mirror *draft, const char *node_id)
+{
+    Skep__MirrorSide *side = (Skep__MirrorSide *)mirror_former_side_on(draft, node_id);
+    size_t kept = 0;
+
+    ASSERT(side != NULL);
+    for (size_t i = 0; i < draft->n_former_sides; i++) {
+        if (draft->former_sides[i] != side)
+            draft->former_sides[kept++] = draft->former_sides[i];
+    }
+    draft->n_former_sides = kept;
+    if (mirror_standby_side(draft) != NULL)
+        retire(env, a, draft, mirror_standby_side(draft));
+    end_change(draft);
+    side->unproven = true;
+    side->parted_count = 0;
+    side->error = (char *)"";
     LIST_ADD(a, draft->n_sides, draft->sides, side);
     mirror_renew_key(env, a, draft);
     draft->epoch++;

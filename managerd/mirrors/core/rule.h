@@ -50,7 +50,7 @@ bool mirror_disk_is_lost(const Skep__MirrorSide *side, const Skep__MirrorStatus 
 
 /* Returns a step that the phase of m allows. m is neither suspended nor unplaced. */
 enum mirror_step mirror_rule(const Skep__Mirror *m, const struct mirror_facts *f);
-/* These three change a deep copy of a mirror, which lives in the arena. A step asserts its
+/* These change a deep copy of a mirror, which lives in the arena. A step asserts its
  * transition. Callers choose it by the phase, so that no record, report or request can fail that.
  */
 void mirror_take_step(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
@@ -59,5 +59,11 @@ void mirror_renew_key(const struct core_env *env, struct arena *a, Skep__Mirror 
 /* Adds a side with a new disk. The first one becomes active. */
 Skep__MirrorSide *mirror_add_side(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
                                   const char *node_id);
+/* Records a disk that is no side any more. */
+void mirror_add_former(const struct core_env *env, struct arena *a, Skep__Mirror *draft,
+                       Skep__MirrorSide *side);
+/* Makes the node's former side the STALE standby side, and the present one a former side. */
+Skep__MirrorSide *mirror_return_side(const struct core_env *env, struct arena *a,
+                                     Skep__Mirror *draft, const char *node_id);
 
 #endif

@@ -45,13 +45,13 @@ const char *sides_misfit(const struct look *l, const Skep__Node *node)
     return why != NULL ? arena_strdup(l->arena, why) : NULL;
 }
 
-static bool has_former_disk(const Skep__Mirror *m, const char *node_id)
+/* Tells whether the node's former disk is whole and stays, so that it can catch up again. */
+static bool keeps_former(const struct look *l, const Skep__Node *node)
 {
-    for (size_t i = 0; i < m->n_former_sides; i++) {
-        if (same(m->former_sides[i]->node_id, node_id))
-            return true;
-    }
-    return false;
+    const Skep__MirrorSide *side = mirror_former_side_on(l->m, node->id);
+
+    return side != NULL && l->m->formatted && mirrors_can_return(l->env->store, l->m, side) &&
+           !discard_removes_former(l->env->store, l->m, side);
 }
 
 /* A host that has joined again is ready before it has said which disks it has. */
@@ -74,6 +74,8 @@ static uint64_t merit_of(const struct look *l, struct mirrors_volumes coming,
 
     if (node_unfit_for_tasks(node))
         return 1;
+    if (keeps_former(l, node)) /* it is not whole while it catches up */
+        return 2 + (mib != 0);
     for (size_t i = 0; i < coming.count; i++) {
         if (same(coming.items[i]->holder->node_id, node->id))
             mib += 1 + MIN(coming.items[i]->size_bytes >> MIB_BITS, (uint64_t)UINT32_MAX);
@@ -102,7 +104,7 @@ const Skep__Node *sides_choose(const struct look *l, struct err *e)
             continue;
         if (may_have_copy(l, node))
             continue;
-        if (has_former_disk(l->m, node->id))
+        if (mirror_former_side_on(l->m, node->id) != NULL && !keeps_former(l, node))
             (void)err_set(&refusal, ERR_PRECONDITION, "node %s has yet to delete its former copy",
                           object_name(&node->base));
         if (l->m->large_sectors && !mirrors_node_proves(node))
@@ -247,7 +249,9 @@ void sides_complete(struct look *l)
         if (m->n_sides == 0)
             m->large_sectors =
                 node->description->mirrors->large_sectors && all_know_sectors(l->env->store);
-        Skep__MirrorSide *side = mirror_add_side(l->env, l->arena, m, node->id);
+        Skep__MirrorSide *side = keeps_former(l, node)
+                                     ? mirror_return_side(l->env, l->arena, m, node->id)
+                                     : mirror_add_side(l->env, l->arena, m, node->id);
 
         side->hostname = volume_host_of(node).hostname;
         side->host_id = volume_host_of(node).host_id;
@@ -266,7 +270,7 @@ static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
     if (status == NULL)
         return side->created && look_report(l, side->node_id) != NULL;
     return status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch &&
-           assign_removes_former(l->env->store, l->stored);
+           discard_removes_former(l->env->store, l->stored, side);
 }
 
 void sides_forget_deleted(struct look *l)

@@ -7,6 +7,7 @@
 #include "common/model/host_shutdown.h"
 #include "common/model/node.h"
 #include "common/text.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/matcher.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_advice.h"
@@ -341,7 +342,7 @@ static void drop_standby(struct run *r, const Skep__Volume *v)
     } else if (run_may_change(r, &v, 1)) {
         Skep__Volume *draft = draft_of(&r->arena, v);
 
-        volume_copy_get(draft, copy->id)->removing = true;
+        discard_copy(volume_copy_get(draft, copy->id));
         run_commit(r, draft);
     }
 }

@@ -7,6 +7,7 @@
 #include "common/model/title.h"
 #include "common/model/volume_mark.h"
 #include "managerd/model/control.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -249,9 +250,10 @@ static void record_sending(const struct control_env *env, bool edited, const Ske
     for (size_t i = old->n_copies, edits = 0; i-- > 0;) {
         const Skep__VolumeCopy *c = old->copies[i];
 
-        v->copies[i]->removing |=
-            c->role == SKEP__VOLUME_COPY__ROLE__STANDBY ||
-            (strstr(c->id, EDIT_COPY_SUFFIX) != NULL && ++edits >= EDIT_COPIES_MAX);
+        if (c->role == SKEP__VOLUME_COPY__ROLE__STANDBY ||
+            (strstr(c->id, EDIT_COPY_SUFFIX) != NULL && ++edits >= EDIT_COPIES_MAX &&
+             c->spared_until == 0))
+            discard_copy(v->copies[i]);
     }
 }
 

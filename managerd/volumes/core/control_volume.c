@@ -7,6 +7,7 @@
 #include "common/text_list.h"
 #include "managerd/access/core/access.h"
 #include "managerd/model/control.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
@@ -67,8 +68,9 @@ static bool remove_copies(struct arena *a, Skep__Volume *v, enum removal which)
         bool goes =
             (c->kept_until != 0) == (which == KEPT_COPIES) && (left || which != LEFT_COPIES);
 
-        changed |= goes && !c->removing;
-        c->removing |= goes;
+        changed |= goes && !c->named;
+        if (goes)
+            discard_named_copy(c);
     }
     return changed;
 }

@@ -6,6 +6,7 @@
 #include "common/model/deleted_data.h"
 #include "common/model/node.h"
 #include "common/model/service.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/restores.h"
@@ -42,7 +43,7 @@ int deleted_keep(const struct control_env *env, Skep__Volume *v, struct err *e)
 
         if (!volume_copy_is_complete(c) || c->kept_until != 0)
             continue;
-        c->role = VOLUME_ROLE(SUPERSEDED);
+        discard_supersede_copy(c);
         c->kept_until = env->core->wall_ns + DELETED_KEPT_NS;
         if (c != data)
             continue;

@@ -4,8 +4,6 @@
 
 #include "managerd/model/control.h"
 
-#define DELETED_KEPT_NS (INT64_C(24) * 3600 * 1000000000)
-
 /* Turns the data of v, a shallow copy that is being removed, into copies that stay for a day. Does
  * nothing unless its project is protected. */
 int deleted_keep(const struct control_env *env, Skep__Volume *v, struct err *e) MUST_CHECK;

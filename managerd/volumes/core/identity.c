@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
@@ -42,7 +43,7 @@ static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
         Skep__VolumeCopy *c = draft->copies[i];
 
         if (c->role == VOLUME_ROLE(STANDBY) && strcmp(c->host->node_id, twin->holder->node_id) == 0)
-            c->role = VOLUME_ROLE(SUPERSEDED);
+            discard_supersede_copy(c);
     }
     draft->holder = twin->holder;
     draft->mirror_id = twin->mirror_id;

@@ -31,6 +31,7 @@ struct mover {
     struct memo *memos;
     uint64_t run_count;
     uint64_t wake_ms;
+    uint64_t give_way_ms; /* no spared copy gives way before */
     bool due;
     bool watches_tasks;   /* something waits for a task to start or to end */
     bool may_have_wishes; /* false: no service asks for a mirror, so none has to be read */
@@ -81,6 +82,8 @@ const struct step_result *operation_result(const struct mover *m, const Skep__Vo
 
 void copies_want_steps(struct run *r, const Skep__Volume *v);
 void copies_advance(struct run *r, const Skep__Volume *v);
+/* Ends the day of the oldest spared copy whose room is needed. */
+void copies_give_way(struct run *r);
 const struct step_result *copies_result(struct run *r, const Skep__VolumeCopy *c);
 
 /* ---- images.c ---- */

@@ -522,7 +522,7 @@ static bool proves_empty(struct recorder *r, const Skep__Mirror *m)
     if (!inventory_covers(r->env->store, r->in, m->id) || req->truncated || lists_any_on(r, m))
         return false;
     r->in->missing = true;
-    return mirrors_has_label(m, INVENTORY_AWAITED) && m->meta->version <= req->since;
+    return mirrors_has_label(m, MIRRORS_AWAITS_LIST) && m->meta->version <= req->since;
 }
 
 /* Restored managers know what lies on a mirror once a list of it has had no news. */
@@ -546,7 +546,7 @@ static void note_mirrors(struct recorder *r)
 
         mirrors_set_label(r->arena, draft, MIRRORS_UNLISTED, false);
         if (is_empty)
-            mirrors_set_label(r->arena, draft, INVENTORY_AWAITED, false);
+            mirrors_set_label(r->arena, draft, MIRRORS_AWAITS_LIST, false);
         store_tx_update(r->tx, &draft->base, m->meta->version, 0);
     }
     /* The list may have come before the report that makes the leader adopt the mirror. */

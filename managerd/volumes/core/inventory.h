@@ -13,9 +13,6 @@ enum {
     INVENTORY_NEW_SERVICE_S = 10,  /* a younger service cannot have lost data */
 };
 
-/* A mirror that has lost its name has this label until its host has listed it as empty. */
-#define INVENTORY_AWAITED "skep.awaits-list"
-
 struct inventory {
     const char *node_id; /* from the verified certificate */
     const Skep__VolumeInventoryRequest *request;

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "common/model/deleted_data.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
-#include "managerd/volumes/core/deleted.h"
 #include "managerd/volumes/core/inventory.h"
 
 #define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
@@ -40,7 +40,7 @@ static void take_mark(const struct store *s, struct arena *a, Skep__Volume *v, S
         !same && own.identity[0] != '\0' && (found->identity[0] != '\0' || c->identity[0] != '\0');
 
     if (other || !credible) {
-        c->role = ROLE(SUPERSEDED);
+        discard_supersede_copy(c);
     } else if (same && found->generation < c->generation) {
         /* Its host was set back, so the policy failover must not take it for recent. */
         c->role = MAX(c->role, ROLE(MOVED_AWAY));
@@ -54,9 +54,10 @@ static void take_mark(const struct store *s, struct arena *a, Skep__Volume *v, S
     c->generation = credible ? found->generation : 0;
 }
 
-static void update_recorded(const struct store *s, struct inventory *in, struct arena *a,
+static void update_recorded(const struct core_env *env, struct inventory *in, struct arena *a,
                             Skep__Volume *v)
 {
+    const struct store *s = env->store;
     const Skep__VolumeHost here = volume_host_of(store_node(s, in->node_id));
 
     for (size_t i = 0; i < v->n_copies; i++) {
@@ -69,9 +70,10 @@ static void update_recorded(const struct store *s, struct inventory *in, struct 
             continue;
         if (listed != NULL && strcmp(listed->mirror_id, c->mirror_id) != 0)
             listed = NULL;
-        if (is_here && listed != NULL && c->role == ROLE(INCOMING) && volume_spares_copy(s, v, c)) {
-            c->role = ROLE(MOVED_AWAY);
-            c->removing = false;
+        /* The last pass of a failed move has completed. */
+        if (is_here && listed != NULL && c->role == ROLE(INCOMING) && c->removing && !c->named &&
+            !c->in_engine && v->n_claims > 0 && discard_is_last_resort(s, v)) {
+            discard_spare_copy(env, c);
             c->taken_at = MIN(MAX(listed->taken_at, (int64_t)1), v->meta->updated_at);
         }
         /* The leader has yet to learn what has become of these. */
@@ -95,7 +97,7 @@ void inventory_copies(const struct core_env *env, struct inventory *in, struct a
     const Skep__VolumeHost here = volume_host_of(store_node(env->store, in->node_id));
 
     volume_edit_copies(a, v);
-    update_recorded(env->store, in, a, v);
+    update_recorded(env, in, a, v);
     for (size_t i = 0; i < in->request->n_copies && v->n_copies < INVENTORY_COPIES_MAX; i++) {
         const Skep__InventoryCopy *listed = in->request->copies[i];
         const Skep__VolumeMark own = volume_mark_of(v);

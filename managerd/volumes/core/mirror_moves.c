@@ -5,6 +5,7 @@
 #include "common/model/node.h"
 #include "common/model/mirror.h"
 #include "common/text.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/store/each.h"
 #include "managerd/volumes/core/internal.h"
@@ -226,7 +227,8 @@ static void turn_back(struct run *r, Skep__Volume *draft)
 
     if (left != NULL) {
         left->in_engine = true;
-        left->removing = op->type == VOLUME_TYPE(MOVE);
+        if (op->type == VOLUME_TYPE(MOVE))
+            discard_copy(left);
     }
     Skep__VolumeCopy *aside = volume_supersede(r->env, &r->arena, draft, draft);
 

@@ -4,11 +4,10 @@
 #include <strings.h>
 
 #include "common/message.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/mirrors.h"
-#include "managerd/model/volume_identity.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
-#include "managerd/volumes/core/inventory.h"
 
 struct wish {
     const char *name, *stack;
@@ -62,59 +61,21 @@ static void create(struct run *r, const struct wish *w)
     store_tx_create(r->tx, &m->base);
 }
 
-static bool names(const char *mirror_id, const Skep__Mirror *m)
-{
-    return strcmp(mirror_id, m->id) == 0;
-}
-
-/* The record of an anonymous volume names its mirror only when a host has listed it. */
-static bool may_lie_on(const Skep__Volume *v, const Skep__Mirror *m)
-{
-    return v->anonymous && v->mirror_id[0] == '\0' && !volume_has_existed(v) &&
-           strcmp(v->stack, m->stack) == 0 && mirror_side_on(m, v->holder->node_id) != NULL;
-}
-
-/* The copies include those that moves are filling. */
-static bool has_data(const struct store *s, const Skep__Mirror *m, bool only_claimed)
-{
-    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
-        if (names(v->mirror_id, m) && (v->n_claims > 0 || !only_claimed))
-            return true;
-        if (!only_claimed && may_lie_on(v, m))
-            return true;
-        for (size_t i = 0; i < v->n_copies && !only_claimed; i++) {
-            if (names(v->copies[i]->mirror_id, m))
-                return true;
-        }
-    }
-    return false;
-}
-
-/* Only the mirror's host knows the volumes that have no record yet. */
-static bool awaits_list(const struct store *s, const Skep__Mirror *m)
-{
-    bool has_copy = false;
-
-    for (size_t i = 0; i < m->n_sides; i++)
-        has_copy |= m->sides[i]->whole;
-    return mirrors_has_label(m, INVENTORY_AWAITED) && m->formatted && has_copy &&
-           !mirrors_is_lost(s, m);
-}
-
 /* A mirror gives its name up before it goes, because its removal may wait for a host that is down.
  */
 static void keep(struct run *r, const Skep__Mirror *old, const struct wish *w)
 {
     const struct store *s = r->env->store;
-    bool needless = w == NULL ? !has_data(s, old, false) && !mirrors_may_hide_data(s, old)
-                              : mirrors_is_lost(s, old) && !has_data(s, old, true);
+    bool needless = w == NULL ? !mirrors_has_data(s, old, false) && !mirrors_may_hide_data(s, old)
+                              : mirrors_is_lost(s, old) && !mirrors_has_data(s, old, true);
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&r->arena, &old->base);
 
     if (needless && (mirrors_retired_suffix(old) == NULL || w != NULL)) {
         m->spec->annotations->name = mirrors_retired_name(&r->arena, old);
-        mirrors_set_label(&r->arena, m, INVENTORY_AWAITED, true);
-    } else if (needless && !awaits_list(s, old)) {
-        m->removing = true;
+        mirrors_set_label(&r->arena, m, MIRRORS_AWAITS_LIST, true);
+    } else if (needless) {
+        if (!discard_mirror(s, m))
+            return;
     } else if (w != NULL && w->size_bytes > m->spec->size_bytes) {
         m->spec->size_bytes = w->size_bytes;
     } else if (w == NULL || !mirrors_has_label(m, MIRRORS_UNOWNED)) {

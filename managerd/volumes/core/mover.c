@@ -105,6 +105,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         copies_advance(&r, r.volumes[i]);
         identity_advance(&r, r.volumes[i]);
     }
+    copies_give_way(&r);
     automatic_run(&r);
     mirror_objects_run(&r);
     for (size_t i = 0; i < r.volume_count; i++) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/spec.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
@@ -255,7 +256,8 @@ static void give_up(struct run *r, Skep__Volume *draft, const char *error)
 
     if (copy != NULL) {
         copy->in_engine |= op->phase == VOLUME_PHASE(ACTIVATING) && op->aside_id[0] == '\0';
-        copy->removing |= copy->role == VOLUME_ROLE(INCOMING);
+        if (copy->role == VOLUME_ROLE(INCOMING))
+            discard_copy(copy);
     }
     if (op->type == VOLUME_TYPE(MOVE) && level_of_cluster(s) >= LEVEL_5)
         draft->returned = node_is_drained(store_node(s, op->source->node_id)) &&
@@ -272,6 +274,7 @@ static Skep__VolumeCopy *complete_copy(struct run *r, Skep__Volume *draft)
     if (copy->role == VOLUME_ROLE(INCOMING))
         copy->role = VOLUME_ROLE(MOVED_AWAY);
     copy->absent = false;
+    copy->spared_until = 0;
     copy->size_bytes = result->bytes_total;
     /* The source's clock may be wrong. */
     copy->taken_at = MIN(MAX(result->taken_at, draft->operation->started_at), r->env->wall_ns);
@@ -292,7 +295,7 @@ static void finish_refresh(struct run *r, Skep__Volume *draft)
         Skep__VolumeCopy *other = draft->copies[i];
 
         if (other->role == VOLUME_ROLE(STANDBY) && other != copy)
-            other->removing = true;
+            discard_copy(other);
     }
     copy->role = VOLUME_ROLE(STANDBY);
     end(r, draft, "");
@@ -309,16 +312,18 @@ static void leave_after_move(struct run *r, Skep__Volume *draft)
         Skep__VolumeCopy *older = draft->copies[i];
 
         if (older->role != VOLUME_ROLE(INCOMING) && op->doubts_disk)
-            older->role = VOLUME_ROLE(SUPERSEDED);
-        older->removing |= older->role == VOLUME_ROLE(MOVED_AWAY) &&
-                           strcmp(older->host->node_id, draft->holder->node_id) == 0;
+            discard_supersede_copy(older);
+        if (older->role == VOLUME_ROLE(MOVED_AWAY) &&
+            strcmp(older->host->node_id, draft->holder->node_id) == 0)
+            discard_copy(older);
         if (older->role == VOLUME_ROLE(STANDBY))
             older->role = VOLUME_ROLE(MOVED_AWAY);
     }
     Skep__VolumeCopy *left = volume_supersede(r->env, &r->arena, draft, draft);
 
     left->role = standby ? VOLUME_ROLE(STANDBY) : VOLUME_ROLE(MOVED_AWAY);
-    left->removing = left->mirror_id[0] != '\0'; /* it would keep the mirror from being removed */
+    if (left->mirror_id[0] != '\0') /* it would keep the mirror from being removed */
+        discard_copy(left);
     if (op->aside_id[0] != '\0')
         left->id = op->aside_id;
     /* A host that has just booted sets nothing aside on a mirror that it has yet to mount. */
@@ -337,7 +342,7 @@ static void leave_after_failover(struct run *r, Skep__Volume *draft, const Skep_
 
         if (other->role != VOLUME_ROLE(INCOMING) &&
             (chosen->role == VOLUME_ROLE(SUPERSEDED) || other->taken_at > chosen->taken_at))
-            other->role = VOLUME_ROLE(SUPERSEDED);
+            discard_supersede_copy(other);
     }
     /* On a single node, the inventory reports what was set aside. */
     if (volume_is_missing(draft) || op->aside_id[0] != '\0')

@@ -5,6 +5,7 @@
 
 #include "common/model/deleted_data.h"
 #include "common/model/volume_mark.h"
+#include "managerd/model/discard.h"
 #include "managerd/model/matcher.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/spec.h"
@@ -581,7 +582,7 @@ static const Skep__VolumeCopy *take_copy(const struct plan *p, Skep__Volume *dra
     }
     for (size_t i = 0; i < draft->n_copies; i++) {
         if (draft->copies[i]->role == VOLUME_ROLE(INCOMING) && draft->copies[i] != copy)
-            draft->copies[i]->removing = true;
+            discard_copy(draft->copies[i]);
     }
     return copy;
 }

@@ -14,10 +14,12 @@ enum {
     STEP_RETRY_MS_MAX = 30 * 1000,
     STEP_PULL_RETRY_MS_MAX = 600 * 1000, /* registries limit requests */
     STEP_PULL_AGAIN_MS = 3600 * 1000,    /* after a success: somebody may have removed the image */
+    STEP_PROOF_MS = 2000,                /* a MARK that only compares says nothing about later */
     STEP_ERROR_BYTES_MAX = 400,
 };
 
 struct step_result {
+    bool started; /* the agent has taken this attempt, which has not failed */
     bool done;
     bool failed;  /* another attempt is not expected to help */
     bool refused; /* all attempts are used up, and the cause does not pass by itself */

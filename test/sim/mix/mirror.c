@@ -278,9 +278,9 @@ bool mix_mirror_acts(struct life *l, const struct member *m)
 
 static const Skep__MirrorSide *choose_side(struct life *l, const Skep__Mirror *m)
 {
-    const Skep__MirrorSide *standby = mirror_standby_side(m);
+    const Skep__MirrorSide *other = mirrors_fallback(l->world.store, m);
 
-    return standby != NULL && standby->whole && life_one_in(l, 2) ? standby : mirror_active_side(m);
+    return other != NULL && life_one_in(l, 2) ? other : mirror_active_side(m);
 }
 
 /* Only the operator knows that a disk will not come back. */
@@ -348,7 +348,8 @@ static bool is_asked_for(const struct life *l, const Skep__Mirror *mirror)
 }
 
 /* "A mirror is deleted with its last volume" (docs/reference/volumes.md). Only the operator removes
- * a volume that was released after an accident, or what a restore has set aside. */
+ * a volume that was released after an accident, or what a restore has set aside. A copy without a
+ * proof stays for a day. */
 static bool has_kept_data(const struct life *l, const Skep__Mirror *m)
 {
     const struct store *s = l->world.store;
@@ -361,7 +362,8 @@ static bool has_kept_data(const struct life *l, const Skep__Mirror *m)
             return true;
         for (size_t i = 0; i < v->n_copies; i++) {
             if (strcmp(v->copies[i]->mirror_id, m->id) == 0 && !v->copies[i]->removing &&
-                v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED)
+                (v->copies[i]->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED ||
+                 v->copies[i]->spared_until != 0))
                 return true;
         }
     }
@@ -379,9 +381,7 @@ static size_t count_disks(const struct life *l, unsigned host)
      * (docs/how-to/rescue-a-mirror.md). */
     if (strcmp(node, life_host(host)) != 0)
         return MIN(disks, sides);
-    /* This excuses a fault of the product: restored managers that adopt a later pair of sides can
-     * forget the disk of a former one. */
-    return l->restored ? MIN(disks, sides) : disks;
+    return disks;
 }
 
 int mix_mirror_settled(struct life *l, struct err *e)

@@ -201,14 +201,16 @@ TEST(a_last_pass_that_the_leader_has_not_heard_of_is_kept)
     assert_runs_on("n1");
 }
 
-TEST(a_failed_move_keeps_its_copy_until_the_source_could_have_reported)
+TEST(a_failed_move_keeps_its_copy_until_the_source_has_shown_its_data)
 {
     create_db("");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
     run_until(VOLUME_PHASE(STOPPING));
+    world_node_silence(w, "n0");
     ck_assert_int_eq(disks_move(d, "data", NULL), 0);
-    run_ms(2000);
+    run_ms(10000);
     ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(INCOMING)), 1);
+    switch_on("n0");
     settle(3000);
     ck_assert_uint_eq(count_copies("data", VOLUME_ROLE(INCOMING)), 0);
 }

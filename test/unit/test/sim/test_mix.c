@@ -52,6 +52,18 @@ TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 13)
     ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
 }
 
+/* A mirror's former side, or the copy that a volume leaves on a mirror, has become the last. */
+TEST_LOOP(no_copy_is_deleted_too_early, 0, 12)
+{
+    static const uint64_t plain[] = { 8279, 8517, 9910, 101710 };
+    static const uint64_t mirrors[] = { 4823, 33763, 2353, 31283, 32935, 34638, 870, 5336 };
+    const size_t i = (size_t)_i, count = ARRAY_LEN(plain);
+
+    ck_assert_str_eq(
+        (i < count ? mix_run(plain[i], NULL) : mix_run_mirrors(mirrors[i - count], NULL)).broken,
+        "");
+}
+
 /* Tasks follow a mirrored database off a hanging engine, and off a host that is cut off. */
 TEST_LOOP(followers_leave_an_unfit_host, 0, 3)
 {

@@ -10,6 +10,7 @@
 #include "common/message.h"
 #include "common/model/level.h"
 #include "common/model/mirror.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
 #include "proto/volume_moves.pb-c.h"
 #include "test/lib/spec_text.h"

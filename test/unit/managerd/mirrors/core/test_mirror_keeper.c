@@ -703,6 +703,7 @@ TEST(a_removal_waits_for_every_disk)
     ck_assert_int_eq(world_service_remove(w, "db"), 0);
     store_tx_remove(w->tx, SKEP__KIND__KIND_VOLUME, data()->id, 0);
     power(1, false);
+    m->spec->annotations->name = mirrors_retired_name(&arena, m);
     m->removing = true;
     put(&m->base);
     run_ms(3000);

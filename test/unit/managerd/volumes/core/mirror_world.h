@@ -111,7 +111,7 @@ static inline struct folder *carry_out(const char *node, const Skep__VolumeStep 
         in_engine(step->grant != NULL ? step->grant->source_node_id : node, step->volume);
     struct folder *copy = find(disk, step->volume, step->copy_id);
 
-    if (step->action == ACTION(MARK) && volume != NULL) {
+    if (step->action == ACTION(MARK) && volume != NULL && step->expected->wanted_generation > 0) {
         if (volume->identity[0] == '\0')
             volume->identity = keep(id_from_prng(&w.prng).s);
         volume->generation = step->expected->wanted_generation;

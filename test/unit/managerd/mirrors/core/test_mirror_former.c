@@ -1,0 +1,91 @@
+/* A mirror's former side stays until its successor is current, and a failover can take it. */
+#include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
+
+/* The mirror goes from n0 and n1 to n0 and n2, whose link does not work yet. */
+static void begin_move(void)
+{
+    setup();
+    drbd_set_link(d, 2, false);
+    ck_assert_int_eq(move_to("n2"), 0);
+    run_ms(10000);
+    ck_assert_str_eq(mirror_standby_side(mirror())->node_id, "n2");
+    ck_assert_str_eq(mirror_former_copy(mirror())->node_id, "n1");
+}
+
+FIXTURE(begin_move, teardown);
+
+TEST(it_is_deleted_when_its_successor_is_current)
+{
+    ck_assert_uint_eq(drbd_disk_count(d, 1), 1);
+    drbd_set_link(d, 2, true);
+    run_ms(20000);
+    expect_safe("n2", "n0");
+    ck_assert_uint_eq(drbd_disk_count(d, 1), 0);
+    ck_assert_uint_eq(mirror()->n_former_sides, 0);
+}
+
+/* The active host is off, was removed, or has lost its disk. */
+TEST_LOOP(a_failover_takes_it_with_consent, 0, 3)
+{
+    const int64_t parted_at = mirror_former_copy(mirror())->since;
+
+    if (_i == 2)
+        drbd_lose_disks(d, 0);
+    else
+        power(0, false);
+    run_ms(30000);
+    if (_i == 1)
+        world_node_remove(w, "n0");
+    drbd_set_link(d, 2, true);
+    ck_assert_int_eq(mirrors_fallback(w->store, mirror())->since, parted_at);
+    refused(fail_over(""), "the copy on n1 lacks the writes since");
+    contains(w->e.message, "--from n1");
+    ck_assert_int_eq(fail_over("n1"), 0);
+    (void)drbd_accept_loss(d, 1, "m1");
+    run_ms(30000);
+    expect_serving("n1");
+    if (_i == 0)
+        power(0, true);
+    run_ms(60000);
+    ck_assert_str_eq(mirror_safety_str(safety()), "two copies");
+    ck_assert_uint_eq(
+        drbd_disk_count(d, 1) + drbd_disk_count(d, 2) + (_i != 1 ? drbd_disk_count(d, 0) : 0), 2);
+}
+
+TEST(it_catches_up_again_if_its_successor_never_does)
+{
+    const char *disk = arena_strdup(&arena, mirror_former_copy(mirror())->disk_id);
+
+    power(2, false);
+    run_ms(KEEPER_REPLACE_MS + 60000);
+    expect_safe("n0", "n1");
+    ck_assert_str_eq(mirror_standby_side(mirror())->disk_id, disk);
+}
+
+TEST_LOOP(it_gives_way_on_a_full_disk_only_while_the_active_host_is_there, 0, 2)
+{
+    Skep__Node *node = copy_of(&store_node(w->store, "n1")->base);
+
+    power(0, _i == 0);
+    run_ms(30000);
+    node->description->disk_full = (char *)"data";
+    put(&node->base);
+    run_ms(3000);
+    ck_assert_uint_eq(drbd_disk_count(d, 1), (size_t)_i);
+}
+
+TEST(restored_managers_do_not_delete_one_that_serves_again)
+{
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    power(0, false);
+    run_ms(30000);
+    ck_assert_int_eq(fail_over("n1"), 0);
+    (void)drbd_accept_loss(d, 1, "m1");
+    power(0, true);
+    run_ms(60000);
+    restore(backup);
+    run_ms(60000);
+    expect_safe("n1", "n0");
+    ck_assert_uint_eq(mirror()->n_former_sides, 0);
+}

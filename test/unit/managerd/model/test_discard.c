@@ -1,0 +1,171 @@
+/* Tells what becomes of copies that Skep no longer needs. The rules of test/sim/cluster_data.h hold
+ * throughout. */
+#include "common/model/deleted_data.h"
+#include "managerd/model/discard.h"
+#include "managerd/model/volume_identity.h"
+#include "test/lib/disks_rig.h"
+
+/* The service db runs on n0, and has a standby copy on n1. */
+static void setup_db(void)
+{
+    setup();
+    create("db", "volume_standby=3600s" DATA "data");
+    run_ms(20000);
+    ck_assert_str_eq(volume_standby(volume("data"))->host->node_id, "n1");
+}
+
+FIXTURE(setup_db, teardown);
+
+static const Skep__VolumeCopy *copy_on(const char *node)
+{
+    const Skep__Volume *v = volume("data");
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (strcmp(v->copies[i]->host->node_id, node) == 0) {
+            ck_assert_ptr_nonnull(disks_folder(d, node, "data", v->copies[i]->id));
+            return v->copies[i];
+        }
+    }
+    return NULL;
+}
+
+/* Does what a caller of the gate does, whether it is right or wrong. */
+static void discard_on(const char *node)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__Volume v = *volume("data");
+
+    volume_edit_copies(&a, &v);
+    discard_copy(volume_copy_get(&v, copy_on(node)->id));
+    store_tx_update(w->tx, &v.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+static void end_standby(void)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    Skep__ServiceSpec *spec =
+        (Skep__ServiceSpec *)message_clone_arena(&a, &world_service(w, "db")->spec->base);
+
+    spec->volume_standby = 0;
+    ck_assert_int_eq(world_service_update(w, "db", spec), 0);
+}
+
+static void switch_on(const char *host)
+{
+    world_node_connect(w, host, true);
+    run_ms(20000);
+}
+
+static void pass_hours(int64_t hours)
+{
+    w->wall_ns += hours * 3600 * TEXT_NS_PER_S;
+    world_wake_cores(w);
+    disks_change_leader(d);
+    run_ms(30000);
+}
+
+/* Leaves n0's writes since the last refresh in a superseded copy, and the volume on n1. */
+static void supersede_n0(void)
+{
+    lose("n0");
+    ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
+    run_ms(20000);
+    end_standby();
+    switch_on("n0");
+    ck_assert_int_eq(copy_on("n0")->role, VOLUME_ROLE(SUPERSEDED));
+}
+
+TEST_LOOP(a_proof_lets_a_copy_go_at_once_even_on_a_full_disk, 0, 2)
+{
+    disks_set_full(d, "n0", _i == 1);
+    end_standby();
+    run_ms(5000);
+    ck_assert_ptr_null(copy_on("n1"));
+}
+
+/* The leader has not heard of the loss: the volume is deleted, or its host is silent. */
+TEST_LOOP(a_copy_stays_if_the_holder_cannot_prove_its_data, 0, 2)
+{
+    disks_power_off(d, "n0");
+    if (_i == 0) {
+        disks_delete(d, "n0", "data");
+        world_node_connect(w, "n0", true);
+    }
+    discard_on("n1");
+    run_ms(5000);
+    world_node_connect(w, "n0", _i == 0);
+    run_ms(60000);
+    ck_assert_int_ne(copy_on("n1")->spared_until, 0);
+    pass_hours(48);
+    ck_assert_ptr_eq(volume_best_copy(w->store, volume("data")), copy_on("n1"));
+    ck_assert_ptr_nonnull(copy_on("n1"));
+}
+
+TEST(the_question_is_asked_again_when_the_copy_s_host_returns)
+{
+    lose("n1");
+    end_standby();
+    run_ms(20000);
+    accident_lose_disk(d, "n0");
+    world_node_connect(w, "n0", true);
+    switch_on("n1");
+    ck_assert(volume_copy_exists(copy_on("n1")));
+}
+
+TEST(other_writes_stay_for_a_day)
+{
+    supersede_n0();
+    discard_on("n0");
+    run_ms(10000);
+    pass_hours(23);
+    ck_assert(volume_copy_exists(copy_on("n0")));
+    disks_truth(d, "data")->given_up = SIZE_MAX;
+    pass_hours(1);
+    ck_assert_ptr_null(copy_on("n0"));
+}
+
+TEST(prune_does_not_wait_for_the_day)
+{
+    supersede_n0();
+    discard_on("n0");
+    run_ms(10000);
+    disks_prune(d);
+    run_ms(5000);
+    ck_assert_ptr_null(copy_on("n0"));
+}
+
+TEST(a_copy_that_a_failover_passes_over_no_longer_expires)
+{
+    Skep__VolumeCopy c = *copy_on("n1");
+    const struct core_env env = world_env(w);
+
+    discard_copy(&c);
+    discard_spare_copy(&env, &c);
+    ck_assert_int_eq(c.spared_until, w->wall_ns + DELETED_KEPT_NS);
+    discard_copy(&c);
+    discard_supersede_copy(&c);
+    ck_assert(!c.removing && c.spared_until == 0);
+}
+
+TEST(spared_copies_give_way_oldest_first)
+{
+    ck_assert_int_eq(disks_move(d, "data", "n2"), 0);
+    run_ms(20000);
+    for (size_t i = 2; i-- > 0;) {
+        lose("n2");
+        discard_on(nodes[i]);
+        run_ms(5000);
+        if (i == 1)
+            end_standby();
+        switch_on("n2");
+    }
+    ck_assert_int_lt(copy_on("n1")->spared_until, copy_on("n0")->spared_until);
+    disks_describe(d, "n0", "disk_full=data");
+    disks_describe(d, "n1", "disk_full=data");
+    run_ms(8000);
+    ck_assert_ptr_null(copy_on("n1"));
+    ck_assert_ptr_nonnull(copy_on("n0"));
+    run_ms(20000);
+    ck_assert_ptr_null(copy_on("n0"));
+}
