@@ -1,7 +1,8 @@
 #!/bin/bash
 # Plants the bugs of test/sim/mutants.txt in a copy of the tree (build/mutants), one at a time, and counts the
 # seeds that the simulator survives with each. Every bug must be found within SEEDS seeds, and the copy
-# without any must pass. Arguments: the names to try, default all.
+# without any must pass. A bug named WRONG_* must lose no data until the gate for deleting is opened too.
+# Arguments: the names to try, default all.
 #   test/sim/mutants.sh [NAME…]       SEEDS=10000 EVENTS=5000 MONTHS=400 MIX_SEEDS=1000 JOBS=2
 cd "$(dirname "$0")/../.." || exit 2
 seeds=${SEEDS:-10000} events=${EVENTS:-5000} copy=build/mutants
@@ -21,7 +22,13 @@ mix() {
     done
 }
 
-program_of() { if [[ $1 =~ ^(BACKUP|FLOATING|LOSS|MIRROR|PROJECT|RELEASE)_ ]]; then echo mix; else echo sim; fi; }
+# losses: runs all seeds, because a wrong decision may break other rules, and prints the rules for data that fail.
+losses() {
+    $copy/build/release/mix --mirrors --seeds "1..${MIX_SEEDS:-1000}" -j"${JOBS:-2}" 2>&1 |
+        sed -nE 's/^  seed ([0-9]+): (V[1-4]|M1):/seed \1 failed: \2:/p'
+}
+
+program_of() { if [[ $1 =~ ^(BACKUP|FLOATING|LOSS|MIRROR|PROJECT|RELEASE|WRONG)_ ]]; then echo mix; else echo sim; fi; }
 
 programs=()
 [ $# -gt 0 ] || programs=(sim mix)
@@ -47,6 +54,7 @@ fi
 missed=0 found=0
 while read -r name text; do
     [ $# -eq 0 ] || [[ " $* " == *" $name "* ]] || continue
+    [ "$name" != GATE_OPEN ] || continue
     files=$($plant plant "$name" $copy) || exit 2
     build "$(program_of "$name")" || { echo "$name does not build:" && head -n 20 $copy/make.log && exit 2; }
     kind=()
@@ -54,6 +62,12 @@ while read -r name text; do
     [[ $name != SLOW_* ]] || kind=(--kind skep) # only those overload a converged cluster
     case $name in
     BACKUP_*) out=$(mix --months 2>&1) ;;
+    WRONG_*)
+        out=$(losses)
+        [ -z "$out" ] || { echo "$name loses data: $out" && exit 1; }
+        files+=" $($plant plant GATE_OPEN $copy)" && build mix || exit 2
+        out=$(losses)
+        ;;
     MIRROR_*) out=$(mix --mirrors 2>&1) ;;
     RELEASE_*) out=$(mix --releases 2>&1) ;;
     FLOATING_* | LOSS_* | PROJECT_*) out=$(mix 2>&1) ;;
