@@ -85,7 +85,7 @@ static void try_connect(struct drbd *d, struct disk *a, struct disk *b)
         return;
     if (target != NULL) {
         truth_on_resync(d, target, target == a ? b : a);
-        target->image.whole = false;
+        target->image.whole = target->past.is_refuge = false;
     }
     a->dev.peer = b;
     b->dev.peer = a;

@@ -68,7 +68,10 @@ static void trace_mirror(FILE *out, const Skep__Mirror *m)
         fprintf(out, ", %s %s%s%s", m->sides[i]->node_id,
                 NAME(mirror_side__state, m->sides[i]->state), m->sides[i]->whole ? " whole" : "",
                 m->sides[i] == mirror_active_side(m) ? " active" : "");
-    fprintf(out, ", %zu former %s", m->n_former_sides, m->error);
+    for (size_t i = 0; i < m->n_former_sides; i++)
+        fprintf(out, ", %s former%s", m->former_sides[i]->node_id,
+                m->former_sides[i]->whole ? " whole" : "");
+    fprintf(out, " %s", m->error);
 }
 
 static void trace_copy(FILE *out, const Skep__VolumeCopy *c)
