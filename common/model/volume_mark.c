@@ -43,6 +43,19 @@ bool volume_mark_may_set_aside(const Skep__VolumeMark *expected, const Skep__Fou
             found->generation <= expected->wanted_generation);
 }
 
+bool volume_mark_may_delete(const Skep__VolumeMark *expected, const Skep__FoundMark *found,
+                            bool misnamed)
+{
+    if (expected == NULL || expected->identity[0] == '\0' || found->unreadable)
+        return true;
+    /* An identity outranks the name, because `volume undelete` hands copies to another name. */
+    if (found->identity[0] == '\0')
+        return !misnamed;
+    /* The leader records generation 0 for a copy that it has seen to be ahead of its volume. */
+    return strcmp(found->identity, expected->identity) == 0 &&
+           (expected->generation == 0 || found->generation <= expected->wanted_generation);
+}
+
 const char *volume_loss_text(Skep__VolumeLoss loss)
 {
     if (loss == SKEP__VOLUME_LOSS__LOSS_UNREADABLE)

@@ -319,12 +319,19 @@ static void activate(struct disks *d, struct disk_host *h, struct disk_job *j)
     copy->other_inode = false;
 }
 
-static void remove_copy(struct disks *d, struct disk_host *h, const Skep__VolumeStep *step)
+static void remove_copy(struct disks *d, struct disk_host *h, struct disk_job *j)
 {
-    struct folder *copy = copy_of(h, step);
+    struct folder *copy = copy_of(h, j->step);
 
     if (copy == NULL)
         return;
+    const Skep__FoundMark found = folder_mark(copy);
+
+    if (h->level >= LEVEL_8 && !copy->incomplete &&
+        !volume_mark_may_delete(j->step->expected, &found, false)) {
+        fail(j, "the copy has other or later data", false);
+        return;
+    }
     data_replace(&d->data, copy, (struct content){ 0 });
     *copy = (struct folder){ 0 };
 }
@@ -374,7 +381,7 @@ static void run_job(struct disks *d, struct disk_host *h, struct disk_job *j)
     else if (step->action == ACTION(SET_ASIDE))
         set_aside(d, h, j, step->copy_id);
     else if (step->action == ACTION(REMOVE_COPY))
-        remove_copy(d, h, step);
+        remove_copy(d, h, j);
     else if (step->action == ACTION(PULL))
         pull_image(d, h, j);
 }

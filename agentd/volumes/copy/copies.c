@@ -245,6 +245,8 @@ int copy_remove(struct volumes_job *job, struct err *e)
     CLEANUP_COPY struct copy c = { 0 };
     int rc = copy_locate(job, &c, e);
 
+    if (rc == 0)
+        rc = identity_check_removal(job, &c, e);
     return rc < 0 ? rc : remove_copy(job, &c, e);
 }
 

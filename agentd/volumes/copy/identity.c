@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "agentd/volumes/copy/internal.h"
@@ -117,4 +118,18 @@ int identity_check_aside(const struct volumes_job *job, const char *data, struct
     return err_set(e, ERR_PRECONDITION,
                    "volume %.100s has other data than the cluster has recorded, and stays",
                    job->volume);
+}
+
+int identity_check_removal(const struct volumes_job *job, const struct copy *c, struct err *e)
+{
+    const struct mark m = mark_read(c->whole_data); /* unreadable if there is no whole state */
+    const Skep__FoundMark found = mark_found(&m);
+    bool misnamed = m.volume[0] != '\0' && strcmp(m.volume, job->volume) != 0;
+
+    if (volume_mark_may_delete(job->expected, &found, misnamed))
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "the copy of volume %.100s has other or later data than the cluster has recorded, and stays",
+        job->volume);
 }

@@ -310,6 +310,9 @@ int identity_check_copy(const struct volumes_job *job, const struct mark *m,
                         struct err *e) MUST_CHECK;
 /* Fails if a SET_ASIDE step finds another volume at `data` than it expects. */
 int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e) MUST_CHECK;
+/* Fails if a REMOVE_COPY step finds other or later data in the copy than it expects. */
+int identity_check_removal(const struct volumes_job *job, const struct copy *c,
+                           struct err *e) MUST_CHECK;
 /* Calls mark_write() with the job's volume. */
 int identity_write(const struct volumes_job *job, const char *data, const char *folder,
                    struct mark m, struct err *e) MUST_CHECK;

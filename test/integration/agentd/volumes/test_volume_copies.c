@@ -488,6 +488,39 @@ TEST(steps_take_only_the_data_that_the_leader_means)
     succeeds(run(&a, ACTION(SET_ASIDE), "old"));
 }
 
+#define OURS "aaaaaaaaaaaaaaaaaaaaaaaaa"
+#define THEIRS "bbbbbbbbbbbbbbbbbbbbbbbbb"
+
+static const struct {
+    const char *identity; /* that the leader expects, with a generation of at most 7 */
+    uint64_t generation;
+    const char *found;
+    bool stays;
+} removals[] = {
+    { OURS, 5, THEIRS " 5 0 db", true },  { OURS, 5, OURS " 8 0 db", true },
+    { OURS, 5, "- 0 0 other", true },     { OURS, 5, OURS " 7 0 db", false },
+    { OURS, 5, OURS " 1 0 db", false },   { OURS, 5, OURS " 5 0 other", false },
+    { OURS, 0, OURS " 8 0 db", false },   { OURS, 5, "- 0 0 db", false },
+    { "", 0, THEIRS " 8 0 other", false }, { OURS, 5, "damaged", false },
+};
+
+TEST_LOOP(only_the_copy_that_the_leader_means_is_deleted, 0, ARRAY_LEN(removals))
+{
+    Skep__VolumeMark mark = SKEP__VOLUME_MARK__INIT;
+
+    mark.identity = (char *)removals[_i].identity;
+    mark.generation = removals[_i].generation;
+    mark.wanted_generation = 7;
+    b.expected = &mark;
+    sh("mkdir -p " WHOLE "; echo 1 %s >" WHOLE "/../skep-identity", removals[_i].found);
+    if (removals[_i].stays) {
+        fails(run(&b, ACTION(REMOVE_COPY), "c1"), "other or later data", false);
+        sh("mv b/skep-copies/c1/whole b/skep-copies/c1/partial");
+    }
+    succeeds(run(&b, ACTION(REMOVE_COPY), "c1"));
+    sh("[ ! -e b/skep-copies/c1 ]");
+}
+
 TEST(the_source_says_why_it_cannot_serve)
 {
     answer(&a, LIST, 200, "[" USER(RUNNER, "running") "]");
