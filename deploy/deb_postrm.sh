@@ -6,6 +6,7 @@ stays() { [ -z "$(ls -A "$1" 2>/dev/null)" ] || echo "skep: $1 stays. It contain
 if [ "$1" = remove ] || [ "$1" = purge ]; then
     engine=$(timeout 10 docker info --format '{{.DockerRootDir}}' 2>/dev/null) || engine=
     engine=${engine:-/var/lib/docker}
+    rm -rf "$engine/skep-copies/.reserve" "$engine/volumes/.skep-copies/.reserve" # only empty files
     stays /var/lib/skep "this node's keys and, on a manager, the cluster's state and secrets"
     stays /etc/skep "the daemons' options"
     stays "$engine/volumes" "the engine's volumes"

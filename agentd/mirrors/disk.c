@@ -342,6 +342,8 @@ static void measure(const struct disk *d, Skep__MirrorStatus *status)
         return;
     status->used_bytes = (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize;
     status->free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+    status->used_inodes = fs.f_files - fs.f_ffree;
+    status->free_inodes = fs.f_ffree;
 }
 
 /* Figures alone change a status only every few seconds. */
@@ -361,7 +363,7 @@ static bool update_status(struct disk *d, const struct side_facts *f, uint64_t n
     if (old != NULL && now_ms < d->measure_ms) {
         Skep__MirrorStatus plain = *old;
 
-        plain.used_bytes = plain.free_bytes = 0;
+        plain.used_bytes = plain.free_bytes = plain.used_inodes = plain.free_inodes = 0;
         plain.unsynced_bytes = status.unsynced_bytes;
         plain.stamp = plain.stamp != NULL && status.stamp != NULL ? status.stamp : plain.stamp;
         if (message_equal(&plain.base, &status.base))

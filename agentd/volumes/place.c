@@ -10,6 +10,7 @@
 
 #include "agentd/tasks/core/volume.h"
 #include "agentd/volumes/mark.h"
+#include "agentd/volumes/reserve.h"
 #include "common/buf.h"
 #include "common/fd.h"
 #include "common/folder.h"
@@ -184,6 +185,7 @@ int place_make(struct mirrors *m, const struct placed_volume *v, struct err *e)
     CLEANUP_FREE char *data = place_data(m, &v->mirror, v->name);
     CLEANUP_FREE char *folder = xstrndup(data, (size_t)(strrchr(data, '/') - data));
     CLEANUP_FREE char *fresh = xasprintf("%s.new", data);
+    CLEANUP_FREE char *copies = place_copies(m, &v->mirror);
 
     rc = folder_make(folder, 0700, e);
     if (rc < 0)
@@ -206,5 +208,7 @@ int place_make(struct mirrors *m, const struct placed_volume *v, struct err *e)
         rc = rename(fresh, data) == 0 ? folder_sync(folder, e)
                                       : err_errno(e, errno, "cannot create %s", data);
     (void)flock(lock, LOCK_UN); /* a child that has not yet run its program shares the lock */
+    if (rc == 0)                /* its first task may fill the mirror at once */
+        reserve_fill(copies);
     return MIN(rc, 0);
 }

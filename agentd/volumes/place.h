@@ -5,6 +5,7 @@
  *                      /skep-identity  see mark.h
  *                      /volume.json    the labels and options that its user gave it
  *   MIRROR/skep-copies/ID/             see copy/copies.c
+ *                     /.reserve/       see reserve.h
  *
  * The engine has only a stub, a volume of the same name that binds _data. A stub holds no data and
  * is made again when it is missing. Its path does not exist while the mirror is not mounted, so no

@@ -58,8 +58,17 @@ static int look_aside(struct watch *w, struct context *scratch, struct err *e)
     int rc = object_get(scratch, SKEP__KIND__KIND_VOLUME, w->ctx, &o, e);
 
     w->done = rc == 0;
-    for (size_t i = 0; rc == 0 && volume_is_whole(o) && i < o->volume->n_copies; i++)
-        w->done &= !o->volume->copies[i]->in_engine || o->volume->copies[i]->deletion == NULL;
+    for (size_t i = 0; rc == 0 && volume_is_whole(o) && i < o->volume->n_copies; i++) {
+        const Skep__VolumeCopy *copy = o->volume->copies[i];
+
+        if (!copy->in_engine || copy->deletion == NULL)
+            continue;
+        w->done = w->overdue;
+        if (w->overdue)
+            return err_set(e, ERR_TIMEOUT, "node %s has yet to set volume %.100s aside%s%s",
+                           copy->host->hostname, o->volume->spec->annotations->name,
+                           copy->error[0] != '\0' ? ": " : "", copy->error);
+    }
     return rc;
 }
 
@@ -73,12 +82,48 @@ static int set_aside(struct context *c, const Skep__Volume *v, bool force, bool 
     w.deadline_ms = client_now_ms(c->client) + ASIDE_MS;
     if (rc == 0 && waits)
         rc = watch_run(c, &w, e);
-    if (rc == WATCH_TIMED_OUT)
-        return err_set(
-            e, ERR_TIMEOUT,
-            "node %s has yet to set volume %.100s aside; it does so when no container uses it",
-            v->holder->hostname, v->spec->annotations->name);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
+}
+
+struct removal {
+    const char *volume_id, *copy_id;
+    int result;
+};
+
+static int look_removed(struct watch *w, struct context *scratch, struct err *e)
+{
+    struct removal *r = w->ctx;
+    const Skep__VolumeCopy *copy = NULL;
+    Skep__Object *o = NULL;
+    Skep__Node *node = NULL;
+    int rc = object_get(scratch, SKEP__KIND__KIND_VOLUME, r->volume_id, &o, e);
+
+    for (size_t i = 0; rc == 0 && volume_is_whole(o) && i < o->volume->n_copies; i++)
+        copy = strcmp(o->volume->copies[i]->id, r->copy_id) == 0 ? o->volume->copies[i] : copy;
+    if (copy != NULL && copy->removing)
+        rc = node_get(scratch, copy->host->node_id, &node, e);
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        return rc;
+    w->done = !node_is_ready(node) || w->overdue;
+    r->result = copy != NULL && copy->removing;
+    if (copy != NULL && copy->error[0] != '\0')
+        r->result =
+            err_set(e, ERR_PRECONDITION, "node %s has not deleted the copy of volume %.64s: %s",
+                    copy->host->hostname, o->volume->spec->annotations->name, copy->error);
+    return 0;
+}
+
+int volume_await_removal(struct context *c, const Skep__Volume *v, const Skep__VolumeCopy *copy,
+                         uint64_t since_ms, struct err *e)
+{
+    struct removal r = { .volume_id = v->id, .copy_id = copy->id };
+    struct watch w = { .look = look_removed,
+                       .ctx = &r,
+                       .pause_ms = IN_USE_PAUSE_MS,
+                       .deadline_ms = since_ms + ASIDE_MS };
+    int rc = client_is_dry(c->client) ? 0 : watch_run(c, &w, e);
+
+    return rc != 0 ? rc : r.result;
 }
 
 int volume_check_unused(struct context *c, const Skep__Volume *v, struct err *e)

@@ -62,7 +62,7 @@ create() {
 }
 
 holds_no_copy() { $lab ctl volume prune -f && [ -z "$($lab exec "$1" find /var/lib/docker -maxdepth 2 \
-    -path '*/skep-copies/*' -o -path "*/volumes/$2")" ]; }
+    -path '*/skep-copies/[!.]*' -o -path "*/volumes/$2")" ]; }
 # round NAME LOAD: rsync copies the volume from $holder to the other host, and then it moves there. Adds to the lists of measure().
 round() {
     local name=$1 from=$holder to=${other[$holder]} begin restart gap first first_sync second second_sync started

@@ -15,7 +15,7 @@ data() { lab docker "$1" volume inspect --format '{{.Mountpoint}}' "$2"; }
 in_volume() { lab exec "$1" sh -ec "cd $(data "$1" "$2"); $3"; }
 describe() { in_volume "$1" "$2" 'find . ! -name "[ab]" ! -type d -printf "%p %y %m %U %n %s %T@ %l\n" | sort; cksum big; getfacl -n big'; }
 lacks_volume() { lacks "^$2\$" lab docker "$1" volume ls -q && lacks "^$2\$" ctl volume ls -q; }
-copies() { lab exec "$1" find /var/lib/docker -ignore_readdir_race -maxdepth 2 -path '*skep-copies/*'; }
+copies() { lab exec "$1" find /var/lib/docker -ignore_readdir_race -maxdepth 2 -path '*skep-copies/[!.]*'; }
 no_copies() { no_output copies "$1"; }
 has_copy() { copies "$1" | grep .; }
 

@@ -11,7 +11,7 @@ pause_is_held() { lab logs w1 agentd | grep "failpoint volume.pause: held"; }
 is_healthy() { [ "$(lab docker w1 inspect --format '{{.State.Health.Status}}' "$container")" = healthy ]; }
 listens() { lab exec "$1" ss -Hltn sport = 4782 | grep .; }
 is_idle() { no_output lab exec w1 ss -Hltn sport = 4782 && lab exec w1 sh -c 'pidof rsync; [ $? -eq 1 ]'; }
-no_copies() { no_output lab exec "$1" find /var/lib/docker -ignore_readdir_race -maxdepth 2 -path '*skep-copies/*'; }
+no_copies() { no_output lab exec "$1" find /var/lib/docker -ignore_readdir_race -maxdepth 2 -path '*skep-copies/[!.]*'; }
 no_volume() { lacks '^paused$' ctl volume ls --quiet; }
 has_copy() { lab exec w2 sh -c 'ls /var/lib/docker/skep-copies/*/whole/_data/file'; }
 

@@ -290,6 +290,8 @@ static bool is_activated(const struct disk_host *h, const Skep__VolumeStep *step
                          const struct folder *volume)
 {
     return strcmp(volume->from_copy.s, step->copy_id) == 0 ||
+           (h->level >= LEVEL_8 && strcmp(step->aside_id, step->copy_id) == 0 &&
+            matches(h, step->expected, folder_mark(volume))) ||
            (volume->mirror.s[0] != '\0' && step->aside_id[0] == '\0' && step->expected != NULL &&
             step->expected->identity[0] != '\0' && matches(h, step->expected, folder_mark(volume)));
 }

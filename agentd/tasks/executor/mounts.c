@@ -208,6 +208,11 @@ static int prepare_on_mirror(const struct bind_check *c, const struct volume_che
     int rc = v->description != NULL ? place_make(m, &fresh, e)
                                     : place_prepare(m, &v->mirror, c->id_range, e);
 
+    if (rc == -ERR_NO_SPACE)
+        return err_set(e, ERR_NO_SPACE,
+                       "its mirror is too full for the new volume %.64s; raise the mirror's size, "
+                       "or free what 'down -v' has kept with 'ctl volume prune --deleted'",
+                       v->name);
     return rc < 0 ? rc : place_has(m, &v->mirror, v->name, e);
 }
 

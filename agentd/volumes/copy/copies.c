@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "agentd/session/core/plain.h"
+#include "agentd/volumes/reserve.h"
 #include "common/buf.h"
 #include "common/folder.h"
 
@@ -142,10 +143,22 @@ static int locate(struct volumes_job *job, const char *id, const struct id *plac
     (void)pthread_mutex_lock(&exchanging);
     int rc = settle_exchange(ret->dir, e);
     (void)pthread_mutex_unlock(&exchanging);
-    if (rc < 0 || folder_exists(copies))
-        return rc;
-    rc = folder_make(copies, 0700, e);
-    return rc < 0 ? rc : folder_sync_parent(copies, e);
+    return rc;
+}
+
+int copy_make_folder(const struct copy *c, struct err *e)
+{
+    CLEANUP_FREE char *copies = parent_of(c->dir);
+    int rc = place_is_mirror(&c->place) ? 0 : folder_make(copies, 0700, e);
+
+    return rc < 0 ? rc : folder_make(c->dir, 0700, e);
+}
+
+static int use_reserve(const struct copy *c)
+{
+    CLEANUP_FREE char *copies = parent_of(c->dir);
+
+    return reserve_use(copies);
 }
 
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
@@ -307,7 +320,7 @@ int copy_check_name(struct volumes_job *job, struct err *e)
 static int make_whole(const struct copy *c, const char *description, struct err *e)
 {
     CLEANUP_FREE char *stamps = xasprintf("%s/" STAMPS_FILE, c->whole);
-    int rc = folder_make(c->dir, 0700, e);
+    int rc = copy_make_folder(c, e);
 
     if (rc == 0)
         rc = folder_make(c->whole, 0700, e);
@@ -364,6 +377,8 @@ static bool is_activated(const struct volumes_job *job, const struct engine_volu
         return false;
     const struct mark mark = mark_read(volume->path);
 
+    if (job->may_skip_aside && !mark.unreadable && identity_check_copy(job, &mark, NULL) == 0)
+        return true;
     /* After a failover the leader repeats the step on the mirror's other host. */
     if (place_is_mirror(&job->mirror) && job->other_id == NULL && job->expected != NULL &&
         job->expected->identity[0] != '\0' && identity_check_copy(job, &mark, NULL) == 0)
@@ -462,6 +477,8 @@ static int activate(struct volumes_job *job, struct err *e)
         rc = tree_sync(c.whole_data, e);
     if (rc == 0)
         rc = make_way(job, &volume, e);
+    CLEANUP_RESERVE int reserve = use_reserve(&c);
+
     if (rc == 0)
         rc = create_volume(job, &c, &volume, e);
     if (rc < 0)
@@ -521,6 +538,23 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
     return rc < 0 ? rc : folder_sync(c->whole, e);
 }
 
+/* Gets out of a full disk that has no reserve. The rename needs no room, and keeps an interrupted
+ * removal from leaving a part of the volume. */
+static int move_aside_or_delete(struct volumes_job *job, const struct copy *c,
+                                const struct engine_volume *volume, struct err *e)
+{
+    CLEANUP_FREE char *removed = xasprintf("%s.removed", volume->path);
+    int rc = move_aside(job, c, volume, e);
+
+    if (!job->may_skip_aside)
+        return rc;
+    if (rc == -ERR_NO_SPACE)
+        rc = rename(volume->path, removed) == 0
+                 ? folder_sync_parent(removed, e)
+                 : err_errno(e, errno, "cannot remove volume %s", job->volume);
+    return rc < 0 ? rc : remove_tree(job, removed, e);
+}
+
 /* The copy arises in the place of the volume. */
 static int set_aside(struct volumes_job *job, const char *copy_id, struct err *e)
 {
@@ -533,8 +567,11 @@ static int set_aside(struct volumes_job *job, const char *copy_id, struct err *e
     rc = locate(job, copy_id, &volume.place, &c, e);
     if (rc == 0 && !volume.hidden)
         rc = engine_check_unused(job, e);
-    if (rc == 0)
-        rc = move_aside(job, &c, &volume, e);
+    if (rc < 0)
+        return rc;
+    CLEANUP_RESERVE int reserve = use_reserve(&c);
+
+    rc = move_aside_or_delete(job, &c, &volume, e);
     if (rc == 0)
         mark_remove(volume.path);
     /* If a stopped container that is no task refers to the volume, the engine keeps it, empty. */

@@ -444,8 +444,8 @@ static int seed(struct volumes_job *job, const struct copy *c, struct err *e)
 
 static int make_partial(const struct copy *c, struct err *e)
 {
-    const char *const folders[] = { c->dir, c->partial, c->partial_data };
-    int rc = 0;
+    const char *const folders[] = { c->partial, c->partial_data };
+    int rc = copy_make_folder(c, e);
 
     for (size_t i = 0; rc == 0 && i < ARRAY_LEN(folders); i++)
         rc = folder_make(folders[i], 0700, e);

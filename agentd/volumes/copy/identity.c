@@ -128,8 +128,8 @@ int identity_check_removal(const struct volumes_job *job, const struct copy *c, 
 
     if (volume_mark_may_delete(job->expected, &found, misnamed))
         return 0;
-    return err_set(
-        e, ERR_PRECONDITION,
-        "the copy of volume %.100s has other or later data than the cluster has recorded, and stays",
-        job->volume);
+    return err_set(e, ERR_PRECONDITION,
+                   "the copy of volume %.100s has other or later data than the cluster has "
+                   "recorded, and stays",
+                   job->volume);
 }

@@ -58,6 +58,9 @@ struct volumes_job {
     Skep__TransferGrant *grant;
     Skep__VolumeStep__Consistency consistency;
     bool may_rescue;
+    /* The volume need not become the copy copy_id: an activation may find that it never has, and a
+     * SET_ASIDE step without room deletes it. */
+    bool may_skip_aside;
     struct transfer_stream *stream; /* of a job that serves */
     void (*done)(void *ctx, const struct volumes_result *r);
     void *ctx;
@@ -266,7 +269,7 @@ struct copy {
     char *whole, *whole_data;     /* the consistent state, if whole_data exists */
     char *partial, *partial_data; /* where a fetch works */
 };
-/* Sets the paths of job->copy_id. Creates only the folder of all copies. */
+/* Sets the paths of job->copy_id. */
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e) MUST_CHECK;
 /* Does the same for job->other_id, in whichever place has that copy. */
 int copy_locate_other(struct volumes_job *job, struct copy *ret, struct err *e) MUST_CHECK;
@@ -279,6 +282,8 @@ char *copies_id_range(struct volumes_job *job, const struct id *place, const cha
 char *parent_of(const char *path);
 void copy_deinit(struct copy *c);
 #define CLEANUP_COPY __attribute__((cleanup(copy_deinit)))
+/* Creates c->dir, and the folder of all copies. */
+int copy_make_folder(const struct copy *c, struct err *e) MUST_CHECK;
 /* Makes the partial state the whole one, and keeps the former as the basis of the next fetch. */
 int copy_commit(const struct copy *c, struct err *e) MUST_CHECK;
 /* Reads the mark of the whole state in a copy's folder, also beside a commit. Returns 1, or 0 if

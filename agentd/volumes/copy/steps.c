@@ -133,7 +133,8 @@ static void configure(struct volumes_job *job, struct step *s)
     job_set_mirror(job, spec->copy_mirror_id);
     if (spec->expected != NULL)
         job->expected = (Skep__VolumeMark *)message_clone(&spec->expected->base);
-    if (spec->aside_id[0] != '\0')
+    job->may_skip_aside = spec->aside_id[0] != '\0' && strcmp(spec->aside_id, spec->copy_id) == 0;
+    if (spec->aside_id[0] != '\0' && !job->may_skip_aside)
         job->other_id = xstrdup(spec->aside_id);
     if (job->run == check_paths)
         job->step = (Skep__VolumeStep *)message_clone(&spec->base);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agentd/volumes/copy/internal.h"
+#include "agentd/volumes/reserve.h"
 
 static int read_copy(const struct id *place, const char *dir, struct mark *ret)
 {
@@ -96,6 +97,7 @@ static int survey_mirror(struct volumes_job *job, struct volumes_survey *s, stru
         return rc;
     survey_volumes(job, s);
     survey_copies(s, &job->mirror, copies);
+    reserve_fill(copies);
     stubs_follow(job, &s->list);
     s->mirrors = xmemdup(&job->mirror, sizeof(job->mirror));
     s->mirror_count = 1;
@@ -114,6 +116,8 @@ int survey_place(struct volumes_job *job, struct err *e)
     survey_volumes(job, s);
     if (copies != NULL)
         survey_copies(s, &job->mirror, copies);
+    if (copies != NULL && s->list.count + s->copy_count > 0 && folder_make(copies, 0700, NULL) == 0)
+        reserve_fill(copies);
     return 0;
 }
 

@@ -115,7 +115,8 @@ static void job_main(void *arg, struct job *work)
 
     job->cancel_fd = job_cancel_fd(work);
     if (job->run != survey_place && job->run != identity_mark && job->run != stubs_release &&
-        job->run != stubs_remove_volume) /* these must also work on a full disk */
+        job->run != copy_remove && job->run != copy_remove_rest &&
+        !changes_volume(job)) /* these must also work on a full disk */
         r->rc = folder_make(job->v->own_dir, 0700, &r->err);
     if (r->rc == 0)
         r->rc = job->run(job, &r->err);

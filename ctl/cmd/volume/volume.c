@@ -366,15 +366,13 @@ static int volume_rm(struct ctl *c)
 
 static bool is_left_behind(struct ctl *c, const Skep__VolumeCopy *copy)
 {
-    return !copy->removing && copy->host != NULL &&
+    return (!copy->removing || copy->error[0] != '\0') && copy->host != NULL &&
            (copy->kept_until != 0) == flags_bool(c->flags, "deleted") &&
            (copy->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY ||
             copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED);
 }
 
-/* Adds a line to `deleted` for each copy. */
-static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *deleted,
-                        struct err *e)
+static int prune_copies(struct ctl *c, const Skep__Volume *v, struct err *e)
 {
     Skep__VolumePruneRequest body = SKEP__VOLUME_PRUNE_REQUEST__INIT;
     bool any = false;
@@ -383,15 +381,35 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, struct strings *de
         any |= is_left_behind(c, v->copies[i]);
     body.ref = v->id;
     body.deleted = flags_bool(c->flags, "deleted");
-    int rc = any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
+    return any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
+}
 
-    for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
-        if (is_left_behind(c, v->copies[i]))
-            strings_add(&c->arena, deleted,
-                        arena_printf(&c->arena, "%s on %s", v->spec->annotations->name,
-                                     v->copies[i]->host->hostname));
+/* Adds a line to `deleted` for each copy that is gone, or on its way. Returns an exit status. */
+static int await_copies(struct ctl *c, const Skep__Volume *v, uint64_t since_ms,
+                        struct strings *deleted)
+{
+    struct err e = { 0 };
+    int status = 0;
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *copy = v->copies[i];
+
+        if (!is_left_behind(c, copy))
+            continue;
+        char *line =
+            arena_printf(&c->arena, "%s on %s", v->spec->annotations->name, copy->host->hostname);
+        int rc = volume_await_removal(ctl_context(c), v, copy, since_ms, &e);
+
+        if (rc < 0)
+            status = ctl_error(c, rc, &e);
+        else
+            strings_add(&c->arena, deleted, line);
+        if (rc > 0)
+            (void)fprintf(
+                c->err,
+                "The space of %s is not free yet; that node deletes the copy when it can.\n", line);
     }
-    return rc;
+    return status;
 }
 
 static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
@@ -429,18 +447,26 @@ static void tell_of_pruning(struct ctl *c, const Skep__Volume *v)
 static int prune_all(struct ctl *c, const void *volumes)
 {
     const struct objects *list = volumes;
+    bool *is_pruned = arena_array(&c->arena, list->count + 1, sizeof(bool));
     struct strings deleted = { 0 };
     struct err e = { 0 };
     int status = 0;
 
     for (size_t i = 0; i < list->count; i++) {
         const Skep__Volume *v = list->items[i]->volume;
-        int rc = prune_copies(c, v, &deleted, &e);
+        int rc = prune_copies(c, v, &e);
 
+        is_pruned[i] = rc == 0;
         if (rc == 0 && flags_bool(c->flags, "anonymous") && v->anonymous && !volume_is_deleted(v))
             rc = prune_anonymous(c, v, &e);
         if (rc < 0)
             status = ctl_error(c, rc, &e);
+    }
+    uint64_t since_ms = client_now_ms(c->client);
+
+    for (size_t i = 0; i < list->count; i++) {
+        if (is_pruned[i] && await_copies(c, list->items[i]->volume, since_ms, &deleted) != 0)
+            status = CMD_EXIT_FAILED;
     }
     for (size_t i = 0; i < deleted.count; i++)
         (void)fprintf(c->out, "%s%s\n", i == 0 ? "Deleted Copies:\n" : "", deleted.items[i]);

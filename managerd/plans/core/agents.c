@@ -165,6 +165,8 @@ static Skep__MirrorStatus *ideal_status(struct arena *a, const struct store *s,
     status->progress = as->own->hangs ? MIRROR_PROGRESS(HANGS) : MIRROR_PROGRESS(WORKS);
     status->used_bytes = m->used_bytes;
     status->free_bytes = m->free_bytes;
+    status->used_inodes = m->used_inodes;
+    status->free_inodes = m->free_inodes;
     return status;
 }
 

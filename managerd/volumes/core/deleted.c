@@ -167,6 +167,17 @@ static void hand_over(struct undeletion *u, Skep__Volume *v, Skep__Volume *owner
     }
 }
 
+/* Tells whether v can take c as it lies in its host's engine, whether or not a step is setting it
+ * aside at this moment. */
+static bool can_take_in_place(const struct store *s, const Skep__Volume *v,
+                              const Skep__Volume *owner, const Skep__VolumeCopy *c)
+{
+    return level_of_cluster(s) >= LEVEL_8 &&
+           level_of_node(store_node(s, c->host->node_id)) >= LEVEL_8 &&
+           strcmp(volume_name(v), volume_name(owner)) == 0 &&
+           (volume_is_missing(v) || strcmp(c->host->node_id, v->holder->node_id) != 0);
+}
+
 /* Begins a failover to c, which stops the tasks and sets their present data aside. */
 static int bring_back(struct undeletion *u, Skep__Volume *owner, const Skep__VolumeCopy *c,
                       struct err *e)
@@ -176,10 +187,13 @@ static int bring_back(struct undeletion *u, Skep__Volume *owner, const Skep__Vol
     Skep__Volume *heir = find_heir(u, &former), *v = heir != NULL ? heir : owner;
     Skep__VolumeOperation *op = MESSAGE_NEW(u->env->arena, volume_operation);
 
-    if (c->in_engine || !node_is_ready(store_node(core->store, c->host->node_id)))
-        return err_set(e, ERR_PRECONDITION, "volume %.100s comes back only when node %s %s",
-                       volume_name(owner), c->host->hostname,
-                       c->in_engine ? "has set it aside" : "is ready");
+    if (!node_is_ready(store_node(core->store, c->host->node_id)))
+        return err_set(e, ERR_PRECONDITION, "volume %.100s comes back only when node %s is ready",
+                       volume_name(owner), c->host->hostname);
+    if (c->in_engine && !can_take_in_place(core->store, v, owner, c))
+        return err_set(
+            e, ERR_PRECONDITION, "volume %.100s comes back only when node %s has set it aside%s%s",
+            volume_name(owner), c->host->hostname, c->error[0] != '\0' ? ": " : "", c->error);
     if (volume_moving(v) != NULL)
         return err_set(e, ERR_PRECONDITION,
                        "the replicas with volume %.64s have changed their nodes; take the project "
@@ -202,8 +216,10 @@ static int bring_back(struct undeletion *u, Skep__Volume *owner, const Skep__Vol
     op->target_mirror_id = c->mirror_id;
     op->taken_at = c->taken_at;
     op->started_at = core->wall_ns;
-    if (strcmp(c->host->node_id, v->holder->node_id) == 0)
+    if (strcmp(c->host->node_id, v->holder->node_id) == 0 && !c->in_engine)
         op->aside_id = op->id;
+    volume_copy_get(v, c->id)->in_engine = false; /* this cancels its step */
+    volume_copy_get(v, c->id)->error = (char *)"";
     v->operation = op;
     return restore_check_volume(core->store, volume_name(v), e);
 }

@@ -110,6 +110,9 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
         if (volume_copy_get(v, op->copy_id) != NULL) {
             of_copy.identity = volume_copy_get(v, op->copy_id)->identity;
             of_copy.generation = volume_copy_get(v, op->copy_id)->generation;
+            /* `volume undelete` may have come before the host could set the data aside. */
+            if (volume_copy_get(v, op->copy_id)->deletion != NULL && op->aside_id[0] == '\0')
+                step.aside_id = op->copy_id;
         }
         steps_want(r->m->steps, op->target->node_id, &step);
         return;

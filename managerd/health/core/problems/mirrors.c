@@ -1,4 +1,5 @@
 /* Finds the problems of mirrors, and of volumes that should lie on one. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/model/comparison.h"
@@ -225,25 +226,37 @@ static void find_in_disks(struct scan *s, const Skep__Mirror *m)
     }
 }
 
+static bool is_below(uint64_t used, uint64_t left, unsigned percent)
+{
+    return left < (used / 100 + left / 100) * percent;
+}
+
 static void find_in_size(struct scan *s, const Skep__Mirror *m)
 {
-    uint64_t percent = m->used_bytes / 100 + m->free_bytes / 100;
+    bool lacks_bytes = is_below(m->used_bytes, m->free_bytes, FREE_WARNING_PERCENT);
+    bool lacks_inodes = is_below(m->used_inodes, m->free_inodes, FREE_WARNING_PERCENT);
 
     if (m->formatted && m->spec->size_bytes > m->size_bytes)
         scan_report(s, PROBLEM_MIRROR_NOT_GROWN, "has not grown", "It has %s instead of %s%s%s",
                     bytes_text(s, m->size_bytes), bytes_text(s, m->spec->size_bytes),
                     m->error[0] != '\0' ? ": " : "", m->error);
-    if (m->free_bytes >= percent * FREE_WARNING_PERCENT)
+    if (!lacks_bytes && !lacks_inodes)
         return;
     Skep__Problem *p = scan_report(
-        s, PROBLEM_MIRROR_FILLING, m->free_bytes == 0 ? "is full" : "is nearly full",
-        "It has %s free of %s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
+        s, PROBLEM_MIRROR_FILLING,
+        m->free_bytes == 0 || (lacks_inodes && m->free_inodes == 0) ? "is full" : "is nearly full",
+        "It has %s free of %s%s%s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
         bytes_text(s, m->size_bytes),
+        lacks_inodes
+            ? arena_printf(s->arena, ", and inodes for only %" PRIu64 " more files", m->free_inodes)
+            : "",
+        advice_on_deleted(s, m->id, NULL),
         m->stack[0] != '\0'
             ? "under x-skep in its file, and deploy that"
             : arena_printf(s->arena, "with 'ctl service update --volume-mirror SIZE %s'", s->name));
 
-    if (m->free_bytes < percent * FREE_CRITICAL_PERCENT)
+    if (is_below(m->used_bytes, m->free_bytes, FREE_CRITICAL_PERCENT) ||
+        is_below(m->used_inodes, m->free_inodes, FREE_CRITICAL_PERCENT))
         p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
 }
 

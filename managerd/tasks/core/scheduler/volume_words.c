@@ -1,8 +1,10 @@
 /* Explains why a task waits for a volume. */
+#include "common/model/deleted_data.h"
 #include "common/model/volume_mark.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/unheard.h"
 #include "managerd/model/volume_advice.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
 #include "managerd/model/mirrors.h"
 
@@ -54,14 +56,28 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
                         move_hint(a, v));
 }
 
+char *volume_words_not_aside(struct arena *a, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    if (c == NULL || c->error[0] == '\0')
+        return NULL;
+    return arena_printf(a, "node %s cannot set the former data of volume %s aside: %s%s",
+                        c->host->hostname, volume_name(v), c->error,
+                        volume_copy_is_deleted(c) ? "; 'ctl volume undelete' keeps that data, and "
+                                                    "'ctl volume prune --deleted' frees it"
+                                                  : "");
+}
+
 char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
                            const Skep__Volume *v)
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
+    char *stuck = volume_words_not_aside(a, v, volume_copy_in_engine(v, v->holder->node_id));
 
     if (volume_moving(v) != NULL)
         return arena_printf(
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
+    if (volume_is_deleted(v) && stuck != NULL)
+        return stuck;
     if (volume_is_missing(v))
         return arena_printf(a, "volume %s %s %s; mount its disk there, or %s", name,
                             volume_loss_text(v->loss), host, volume_advice(a, s->store, v, 0));

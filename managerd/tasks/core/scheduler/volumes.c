@@ -314,7 +314,7 @@ static void avoid_held(struct planner *p, const struct want *w)
                                  strcmp(c->host->node_id, v->holder->node_id) == 0;
 
             if (c->in_engine && !is_left && !narrow_by(p, is_other_node, c->host->node_id))
-                wait_for(p, NULL);
+                wait_for(p, volume_words_not_aside(p->a, v, c));
         }
     }
 }

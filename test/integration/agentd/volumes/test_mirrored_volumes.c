@@ -564,7 +564,7 @@ TEST(removing_a_volume_deletes_its_data)
     sh("test -s disk/volumes/db/_data/file");
     freeze(false);
     ck_assert_uint_eq(remove_db(), 204);
-    sh("test -z \"$(find disk -mindepth 2)\"");
+    sh("test -z \"$(find disk -mindepth 2 ! -path '*/.reserve*')\"");
     ck_assert_str_eq(listed("db"), "");
     sh("docker volume create db >/dev/null");
     ck_assert_uint_eq(remove_db(), 204);
@@ -637,7 +637,52 @@ TEST(a_volume_moves_onto_the_mirror_and_off_it_on_one_host)
     ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "");
     ck_assert_str_eq(step(ACTION(SET_ASIDE), ASIDE, MIRROR, ""), "");
     ck_assert_str_eq(step(ACTION(REMOVE_COPY), ASIDE, MIRROR, ""), "");
-    sh("test -s engine/volumes/db/_data/file; test -z \"$(find disk -mindepth 2)\"");
+    sh("test -s engine/volumes/db/_data/file; test -z \"$(find disk -mindepth 2 ! -path "
+       "'*/.reserve*')\"");
+}
+
+/* Leaves no inodes, and perhaps no blocks either. */
+static void fill_mirror(int only_inodes)
+{
+    sh("mount -o remount,size=4m,nr_inodes=400 disk");
+    if (!only_inodes)
+        sh("! cat /dev/zero >>disk/volumes/db/_data/big 2>/dev/null");
+    sh("cd disk/volumes/db/_data; while mktemp -p . >/dev/null 2>&1; do :; done");
+}
+
+TEST_LOOP(a_volume_is_set_aside_and_comes_back_on_a_full_mirror, 0, 2)
+{
+    run_on_mirror();
+    fake_manager_remove(manager, 1);
+    UNTIL(holds("test -z \"$(docker ps -aq)\""));
+    for (int round = 0; round < 2; round++) {
+        fill_mirror(_i);
+        ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "");
+        ck_assert_str_eq(step(ACTION(ACTIVATE), COPY, MIRROR, ASIDE), "");
+        sh("grep -q order disk/volumes/db/_data/file");
+        UNTIL(holds("test ! -e disk/skep-copies/" COPY));
+        ck_assert_str_eq(listed("db"), "m");
+    }
+    fill_mirror(_i);
+    ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "");
+    assign(2, (struct wish){ 0 });
+    UNTIL(says(2, "ctl volume prune --deleted"));
+    ck_assert_str_eq(step(ACTION(REMOVE_COPY), COPY, MIRROR, ""), "");
+    UNTIL(state(2) == STATE(RUNNING));
+}
+
+TEST_LOOP(a_full_mirror_without_a_reserve_keeps_or_deletes_the_volume, 0, 2)
+{
+    sh("mkdir -p disk/skep-copies disk/volumes/db/_data; echo order >disk/volumes/db/_data/file");
+    fill_mirror(_i);
+    mount_mirror();
+    ck_assert_ptr_nonnull(strstr(step(ACTION(SET_ASIDE), COPY, MIRROR, ""), "No space left"));
+    ck_assert_ptr_nonnull(strstr(step(ACTION(ACTIVATE), COPY, MIRROR, ""), "no complete copy"));
+    ck_assert_str_eq(step(ACTION(ACTIVATE), COPY, MIRROR, COPY), "");
+    sh("grep -q order disk/volumes/db/_data/file");
+    ck_assert_str_eq(step(ACTION(SET_ASIDE), COPY, MIRROR, COPY), "");
+    ck_assert_str_eq(step(ACTION(REMOVE_COPY), COPY, MIRROR, ""), "");
+    sh("test -z \"$(find disk -mindepth 2 ! -path '*/.reserve*')\"");
 }
 
 TEST(a_volume_of_the_host_does_not_get_the_mark_of_the_one_that_it_hides)

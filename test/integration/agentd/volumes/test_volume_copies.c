@@ -497,10 +497,10 @@ static const struct {
     const char *found;
     bool stays;
 } removals[] = {
-    { OURS, 5, THEIRS " 5 0 db", true },  { OURS, 5, OURS " 8 0 db", true },
-    { OURS, 5, "- 0 0 other", true },     { OURS, 5, OURS " 7 0 db", false },
-    { OURS, 5, OURS " 1 0 db", false },   { OURS, 5, OURS " 5 0 other", false },
-    { OURS, 0, OURS " 8 0 db", false },   { OURS, 5, "- 0 0 db", false },
+    { OURS, 5, THEIRS " 5 0 db", true },   { OURS, 5, OURS " 8 0 db", true },
+    { OURS, 5, "- 0 0 other", true },      { OURS, 5, OURS " 7 0 db", false },
+    { OURS, 5, OURS " 1 0 db", false },    { OURS, 5, OURS " 5 0 other", false },
+    { OURS, 0, OURS " 8 0 db", false },    { OURS, 5, "- 0 0 db", false },
     { "", 0, THEIRS " 8 0 other", false }, { OURS, 5, "damaged", false },
 };
 

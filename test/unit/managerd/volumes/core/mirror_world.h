@@ -52,6 +52,7 @@ static struct arena arena;
 static struct folder folders[FOLDERS_MAX];
 static uint64_t acknowledged, size_bytes; /* of the volume "data" */
 static uint64_t returned_ms;              /* when a lost host came back */
+static bool full;                         /* no host can set a volume aside */
 static bool mute;                         /* the results of steps get lost */
 
 static inline char *keep(const char *text)
@@ -153,11 +154,19 @@ static inline void run_steps(const char *node)
     for (size_t i = 0; i < count; i++) {
         if (steps[i]->copy_mirror_id[0] != '\0' && !is_mounted(steps[i]->copy_mirror_id, node))
             continue;
-        const struct folder *copy = carry_out(node, steps[i]);
+        const char *disk = steps[i]->copy_mirror_id[0] != '\0' ? steps[i]->copy_mirror_id : node;
+        bool fails = full && !same(steps[i]->aside_id, steps[i]->copy_id) &&
+                     (steps[i]->action == ACTION(SET_ASIDE) ||
+                      (steps[i]->action == ACTION(ACTIVATE) &&
+                       find(disk, steps[i]->volume, steps[i]->copy_id) == NULL));
+        const struct folder *copy = fails ? NULL : carry_out(node, steps[i]);
         Skep__VolumeStepStatus *status = MESSAGE_NEW(&a, volume_step_status);
 
         status->id = steps[i]->id;
-        status->state = SKEP__VOLUME_STEP_STATUS__STATE__DONE;
+        status->state =
+            fails ? SKEP__VOLUME_STEP_STATUS__STATE__FAILED : SKEP__VOLUME_STEP_STATUS__STATE__DONE;
+        status->error = (char *)(fails ? "no space left" : "");
+        status->retry = fails;
         status->mark = copy != NULL ? mark_of(&a, copy) : NULL;
         LIST_ADD(&a, report.n_statuses, report.statuses, status);
     }
@@ -281,7 +290,7 @@ static inline void setup_at(uint32_t level)
     world_add_core(&w, &keeper_ops, keeper);
     memset(folders, 0, sizeof(folders));
     acknowledged = size_bytes = returned_ms = 0;
-    mute = false;
+    mute = full = false;
     for (size_t i = 0; i < HOSTS; i++) {
         world_node_add(&w, nodes[i]);
         describe(nodes[i], "engine.version=28 mirrors.room_bytes=10000000000");

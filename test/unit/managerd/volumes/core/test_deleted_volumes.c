@@ -253,6 +253,25 @@ TEST(the_day_begins_when_the_host_is_back)
     expect_at_rest(false);
 }
 
+TEST_LOOP(data_that_a_full_disk_has_not_set_aside_comes_back, 0, 6)
+{
+    const char *spec = _i % 2 == 1 ? MIRRORED : PLAIN;
+
+    up(spec);
+    full = _i < 4;
+    mute = !full; /* the step has happened, but the leader does not know */
+    uint64_t writes = down_with("data");
+
+    mute = false;
+    if (_i == 2 || _i == 3)
+        up(spec);
+    full &= _i != 2; /* the service has started on another node */
+    ck_assert(_i == 2 || volume("data")->copies[0]->in_engine);
+    undelete(0, writes);
+    up(spec);
+    expect_at_rest(_i % 2 == 1);
+}
+
 TEST(a_move_takes_the_record_of_deleted_data_over)
 {
     Skep__VolumeMoveRequest req = SKEP__VOLUME_MOVE_REQUEST__INIT;
