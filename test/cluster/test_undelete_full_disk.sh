@@ -48,4 +48,20 @@ for lack in "blocks:little space" "inodes:few inodes"; do
     says "prune" "shop_data on w1" ctl volume prune --deleted --force --yes
     prints_nothing "the data is gone at once" lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
 done
+
+# This is the state of a disk that was full before the agent's upgrade.
+lose_reserve() { lab stop w1 agentd && on_w1 'rm -r /var/lib/docker/skep-copies' && fill_blocks && fill_inodes && lab start w1 agentd && lab settle; }
+is_kept() { ctl volume ls --deleted | grep shop_data; }
+check "a project with data" start_and_stop || finish
+eventually 30 "its container is gone" no_container
+check "the disk is full without a reserve" lose_reserve
+refuses "down -v names the cause" "No space left" compose down -v --yes
+says "undelete cancels the step" "shop_data is back" ctl volume undelete shop
+check "the data is there" on_w1 "grep kept $data/proof"
+compose down -v --yes &>/dev/null &
+eventually 30 "it is removed again" is_kept
+says "prune needs no room" "shop_data on w1" ctl volume prune --deleted --force --yes
+prints_nothing "the data is gone" lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
+wait $!
+check "the project starts anew" compose up -d --wait
 finish

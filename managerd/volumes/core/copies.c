@@ -95,6 +95,14 @@ static bool may_destroy(struct run *r, const Skep__Volume *v, const Skep__Volume
     return discard_judge_copy(r->env, v, c, proof_of(r, v, c), step) == DISCARD_DESTROY;
 }
 
+static bool may_go_unproven(const struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    Skep__VolumeStep unsent = SKEP__VOLUME_STEP__INIT;
+
+    return c->removing &&
+           discard_judge_copy(r->env, v, c, DISCARD_PROOF_AWAITED, &unsent) == DISCARD_DESTROY;
+}
+
 /* ---- steps ---- */
 
 void copies_want_steps(struct run *r, const Skep__Volume *v)
@@ -112,6 +120,8 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
         step.volume = (char *)volume_name(v);
         step.copy_id = c->id;
         step.copy_mirror_id = c->mirror_id;
+        if (c->in_engine && may_go_unproven(r, v, c))
+            step.aside_id = c->id; /* a host without room to set it aside deletes it */
         former.identity = c->identity;
         former.generation = c->generation;
         former.wanted_generation = strcmp(c->identity, volume_mark_of(v).identity) == 0

@@ -265,11 +265,25 @@ TEST_LOOP(data_that_a_full_disk_has_not_set_aside_comes_back, 0, 6)
     mute = false;
     if (_i == 2 || _i == 3)
         up(spec);
-    full &= _i != 2; /* the service has started on another node */
+    full &= _i != 2; /* the service has started on another node, which has room */
     ck_assert(_i == 2 || volume("data")->copies[0]->in_engine);
     undelete(0, writes);
+    ck_assert(volume("data")->operation == NULL && volume("data")->last_move->error[0] == '\0');
     up(spec);
     expect_at_rest(_i % 2 == 1);
+}
+
+TEST(a_task_says_why_it_waits_for_a_full_mirror_until_a_prune)
+{
+    up(MIRRORED);
+    full = true;
+    (void)down_with("data");
+    up(MIRRORED);
+    contains(newest_task("db")->status->error, "aside: no space left; 'ctl volume undelete'");
+    ck_assert_int_eq(prune(true), 0);
+    run_s(40);
+    ck_assert_uint_eq(count_copies(), 0);
+    expect_at_rest(true);
 }
 
 TEST(a_move_takes_the_record_of_deleted_data_over)
