@@ -1,7 +1,7 @@
 #!/bin/bash
 # On a disk without blocks or inodes, a protected project's `down -v` can be finished, undone and pruned.
 # lab: -m 1 -w 1
-# seconds: 240
+# seconds: 400
 . "$(dirname "$0")/lib/test.sh"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -64,4 +64,8 @@ says "prune needs no room" "shop_data on w1" ctl volume prune --deleted --force 
 prints_nothing "the data is gone" lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
 wait $!
 check "the project starts anew" compose up -d --wait
+
+check "a file that cannot be deleted" on_w1 "touch $data/stuck && chattr +i $data/stuck"
+check "down -v with room" compose down -v --yes
+refuses "prune says that it has freed nothing" "has not deleted.*not permitted" ctl volume prune --deleted --force --yes
 finish
