@@ -38,7 +38,8 @@ static uint64_t nodes_known_ms(const struct core_env *env)
     return env->now_ms + NEW_LEADER_BEATS * (uint64_t)(c->spec->heartbeat_period / 1000000);
 }
 
-/* A task was given to a node that went out of use, or away, meanwhile. */
+/* A task was given to a node that went out of use, or away, meanwhile. Or tasks on an unfit node
+ * can follow it now. */
 static void check_assignment(struct orchestrator *o, const struct store_event *ev)
 {
     const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
@@ -46,8 +47,9 @@ static void check_assignment(struct orchestrator *o, const struct store_event *e
     if (to == NULL || to->node_id[0] == '\0' ||
         (from != NULL && strcmp(from->node_id, to->node_id) == 0))
         return;
-    if (!nodes_is_well(o, to->node_id) || nodes_is_unfit(o, to->node_id))
+    if (!nodes_is_well(o, to->node_id))
         queue_touch_node(o, to->node_id);
+    nodes_touch_unfit(o);
 }
 
 /* The global tasks of a drained node wait for its other tasks, and a drain keeps a replica only

@@ -35,6 +35,7 @@ void nodes_note(struct orchestrator *o, const Skep__Node *node);
 bool nodes_is_well(const struct orchestrator *o, const char *node_id);
 bool nodes_is_drained(const struct orchestrator *o, const char *node_id);
 bool nodes_is_unfit(const struct orchestrator *o, const char *node_id);
+void nodes_touch_unfit(struct orchestrator *o);
 /* Returns when this leader first noticed that a node is Down, as it is now. Stored times would not
  * do: they depend on wall clocks, and precede the commit that ends the renewal of leases. */
 uint64_t nodes_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms);

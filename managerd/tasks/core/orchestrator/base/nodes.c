@@ -85,6 +85,16 @@ bool nodes_is_unfit(const struct orchestrator *o, const char *node_id)
     return k != NULL && k->unfit;
 }
 
+void nodes_touch_unfit(struct orchestrator *o)
+{
+    const struct known_node *k;
+
+    for (size_t at = 0; o->unfit_count > 0 && (k = map_each(&o->known, &at)) != NULL;) {
+        if (k->unfit)
+            queue_touch_node(o, k->id);
+    }
+}
+
 uint64_t nodes_down_since_ms(struct orchestrator *o, const char *node_id, uint64_t now_ms)
 {
     struct known_node *k = map_find(&o->known, hash_str(node_id, 0), known_match, node_id);

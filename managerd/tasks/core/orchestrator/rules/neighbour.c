@@ -5,6 +5,7 @@
 #include "managerd/model/placement.h"
 #include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
 /* A new task gets so long to find its node, because its mirror may be failing over. */
@@ -106,15 +107,17 @@ bool neighbour_has_left(const struct pass *p, const Skep__Task *t)
 
     if (!neighbour_is_needed(p, t))
         return false;
-    for (const Skep__Task *o = store_node_tasks(s, t->node_id, &it); o != NULL;
-         o = store_iter_next(&it)) {
-        const Skep__Revision *r = store_task_revision(s, o);
-
-        if (r == NULL || !follows(service_spec_of(p, t), r->spec))
+    EACH_OBJECT (Skep__Service, other, s, SKEP__KIND__KIND_SERVICE) {
+        if (!follows(service_spec_of(p, t), other->spec))
             continue;
-        if (task_is_wanted(o))
-            return false;
-        left |= o->meta->updated_at > t->meta->created_at;
+        for (const Skep__Task *o = store_service_tasks(s, other->id, &it); o != NULL;
+             o = store_iter_next(&it)) {
+            if (!task_is_wanted(o))
+                continue;
+            if (strcmp(o->node_id, t->node_id) == 0)
+                return false;
+            left |= nodes_is_well(p->o, o->node_id) && !nodes_is_unfit(p->o, o->node_id);
+        }
     }
     return left;
 }

@@ -285,7 +285,7 @@ void replace_ended(struct pass *p, struct slot *s);
 bool neighbour_is_needed(const struct pass *p, const Skep__Task *t);
 /* Tells whether t, on a drained node, waits for such a task to move first. */
 bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t);
-/* Tells whether what t has followed to its node has been given up there since. */
+/* Tells whether what t follows is on a fit node and not on t's, so that no replacement returns. */
 bool neighbour_has_left(const struct pass *p, const Skep__Task *t);
 /* Tells whether a service that t follows is on its way with its data, from whichever node. */
 bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t);
