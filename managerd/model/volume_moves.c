@@ -68,23 +68,6 @@ bool volume_moves_for(const struct store *s, const Skep__Task *t)
     return false;
 }
 
-bool volume_outruns_fence(const struct store *s, const Skep__Task *t)
-{
-    const Skep__Revision *r = store_task_revision(s, t);
-
-    if (r == NULL || r->spec->mirror == NULL)
-        return false;
-    const Skep__ContainerSpec *c = r->spec->task->container;
-
-    for (size_t i = 0; i < c->n_mounts; i++) {
-        const Skep__Mount *m = c->mounts[i];
-
-        if (!m->read_only && m->source[0] != '\0' && !volume_mount_may_bind(m))
-            return true;
-    }
-    return false;
-}
-
 bool volume_is_unsettled(const Skep__Volume *v)
 {
     for (size_t i = 0; v != NULL && i < v->n_copies; i++) {
@@ -142,18 +125,57 @@ bool volume_any_sidecar(const struct store *s, const Skep__Task *owner,
     return false;
 }
 
+static bool mirror_has_left(const struct store *s, const char *name, const char *node_id)
+{
+    const Skep__Volume *v = mirrors_volume_named(s, name);
+
+    return v != NULL && strcmp(v->holder->node_id, node_id) != 0 && leaves(s, v, node_id);
+}
+
 static bool has_lost_mirror(const struct store *s, const Skep__Task *t)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct volume_uses uses = volume_uses_of_task(&a, s, t);
 
     for (size_t i = 0; i < uses.count; i++) {
-        const Skep__Volume *v = mirrors_volume_named(s, uses.items[i].name);
-
-        if (v != NULL && strcmp(v->holder->node_id, t->node_id) != 0 && leaves(s, v, t->node_id))
+        if (mirror_has_left(s, uses.items[i].name, t->node_id))
             return true;
     }
     return false;
+}
+
+static bool writes_outside_volumes(const Skep__ServiceSpec *spec)
+{
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+
+        if (!m->read_only && m->source[0] != '\0' && !volume_mount_may_bind(m))
+            return true;
+    }
+    return false;
+}
+
+/* A service without a mirror of its own may share a mirrored volume, and write to others too. */
+static bool writes_other_volume(const struct store *s, const Skep__Task *t)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+    for (size_t i = 0; i < uses.count; i++) {
+        if (uses.items[i].writes && !mirror_has_left(s, uses.items[i].name, t->node_id))
+            return true;
+    }
+    return false;
+}
+
+bool volume_outruns_fence(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Revision *r = store_task_revision(s, t);
+
+    return r != NULL && writes_outside_volumes(r->spec) &&
+           (r->spec->mirror != NULL || has_lost_mirror(s, t));
 }
 
 bool volume_fences_task(const struct store *s, const Skep__Task *t)
@@ -165,7 +187,8 @@ bool volume_fences_task(const struct store *s, const Skep__Task *t)
         t->network_owner != NULL ? store_task(s, t->network_owner->task_id) : NULL;
 
     /* Tasks in one network namespace move together. */
-    return r != NULL && r->spec->mirror != NULL && !volume_outruns_fence(s, t) &&
+    return r != NULL && !writes_outside_volumes(r->spec) &&
+           (r->spec->mirror != NULL || !writes_other_volume(s, t)) &&
            (has_lost_mirror(s, t) || (owner != NULL && has_lost_mirror(s, owner)) ||
             volume_any_sidecar(s, t, has_lost_mirror));
 }

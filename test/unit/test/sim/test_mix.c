@@ -78,6 +78,11 @@ TEST_LOOP(crashed_tasks_of_a_cycle_come_to_rest_on_an_unfit_host, 0, 2)
     ck_assert_str_eq(mix_run_unfit(_i == 0 ? 700832 : 701581, NULL).broken, "");
 }
 
+TEST(a_service_that_shares_a_mirrored_volume_leaves_a_hanging_engine)
+{
+    ck_assert_str_eq(mix_run_unfit(700496, NULL).broken, "");
+}
+
 TEST(a_volume_leaves_its_mirror_across_a_power_cut)
 {
     const struct mix_result result = mix_run_unfit(98, NULL);

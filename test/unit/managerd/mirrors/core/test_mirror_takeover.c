@@ -1,4 +1,5 @@
 /* A mirror's second host runs the tasks after a failover, or the mirror is not called safe. */
+#include "managerd/model/volume_moves.h"
 #include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
 
 #define HANGS " task.container.image=stubborn-9999"
@@ -89,6 +90,32 @@ TEST(a_task_that_writes_only_to_other_storage_waits_a_minute)
     ck_assert_int_lt(newest("db")->status->state, SKEP__TASK_STATE__TASK_RUNNING);
     run_ms(120000);
     ck_assert_int_eq(newest("db")->status->state, SKEP__TASK_STATE__TASK_RUNNING);
+}
+
+#define SHARES                                                                                     \
+    "task.container.mounts[0].type=VOLUME task.container.mounts[0].target=/data "                  \
+    "task.container.mounts[0].source=data task.container.mounts[0].read_only=true" HANGS
+#define OWN_VOLUME                                                                                 \
+    " task.container.mounts[1].type=VOLUME task.container.mounts[1].target=/own "                  \
+    "task.container.mounts[1].source=own"
+
+/* The other cases also write to a path of the host, and to a volume that is not on the mirror. */
+TEST_LOOP(a_service_that_only_shares_the_volume_is_fenced_too, 0, 3)
+{
+    static const char *const specs[] = { SHARES, SHARES BINDS, SHARES OWN_VOLUME };
+
+    create("db", DB);
+    create("sharer", specs[_i]);
+    const struct id old = id_from_str(newest("sharer")->id);
+
+    ck_assert_str_eq(newest("sharer")->node_id, "n0");
+    drbd_lose_disks(d, 0);
+    run_ms(20000);
+    ck_assert_str_eq(task_node(), "n1");
+    ck_assert_int_eq(store_task(w->store, old.s)->status->state, SKEP__TASK_STATE__TASK_RUNNING);
+    ck_assert_int_eq(volume_fences_task(w->store, store_task(w->store, old.s)), _i == 0);
+    ck_assert_str_ne(newest("sharer")->id, old.s);
+    ck_assert_int_eq(newest("sharer")->status->state == SKEP__TASK_STATE__TASK_RUNNING, _i == 0);
 }
 
 /* ---- room ---- */
