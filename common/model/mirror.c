@@ -98,15 +98,20 @@ bool mirror_holds_tasks(const Skep__Mirror *m)
     return m->next_node_id[0] != '\0';
 }
 
+unsigned mirror_copy_minutes(const Skep__Mirror *m)
+{
+    enum { GIB_BITS = 30, GIB_PER_MINUTE = 3 };
+
+    return (unsigned)(MIN(m->size_bytes, MIRRORS_BYTES_MAX) >> GIB_BITS) / GIB_PER_MINUTE;
+}
+
 /* Waiting for as long as a new copy would take at most doubles the time with one copy. */
 unsigned mirror_patience_minutes(const Skep__Mirror *m)
 {
-    enum { GIB_BITS = 30, GIB_PER_MINUTE = 3, MINUTES_MIN = 10, MINUTES_MAX = 360 };
-    uint64_t minutes = (m->size_bytes >> GIB_BITS) / GIB_PER_MINUTE;
+    enum { MINUTES_MIN = 10, MINUTES_MAX = 360 };
+    unsigned minutes = mirror_copy_minutes(m);
 
-    return minutes < MINUTES_MIN   ? MINUTES_MIN
-           : minutes > MINUTES_MAX ? MINUTES_MAX
-                                   : (unsigned)minutes;
+    return minutes < MINUTES_MIN ? MINUTES_MIN : minutes > MINUTES_MAX ? MINUTES_MAX : minutes;
 }
 
 /* Says what keeps the side's node from using its disk, or returns NULL. */

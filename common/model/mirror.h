@@ -52,6 +52,8 @@ const char *mirror_side_setback(struct arena *a, const Skep__MirrorSide *side);
 bool mirror_side_can_serve(const Skep__MirrorSide *side, const Skep__Node *node);
 /* Tells whether a change of sides keeps the mirror's tasks from running. */
 bool mirror_holds_tasks(const Skep__Mirror *m);
+/* Estimates how long a new side takes to become current. */
+unsigned mirror_copy_minutes(const Skep__Mirror *m);
 /* Returns how long a standby side that is of no use is kept before a third host replaces it. */
 unsigned mirror_patience_minutes(const Skep__Mirror *m);
 

@@ -16,7 +16,13 @@ static int print_plan(struct ctl *c, struct dry_run *d, bool as_json)
 
     if (rc == 0)
         rc = plan_report(d, &report, &e);
-    if (rc == 0 && d->count > 0 && d->writes[0]->kind == SKEP__KIND__KIND_NODE) {
+    const bool of_node = d->count > 0 && d->writes[0]->kind == SKEP__KIND__KIND_NODE;
+
+    /* Scripts read the text of a node's plan, so there these lines need a terminal. */
+    if (rc == 0 && !as_json && (!of_node || c->out_terminal != NULL))
+        (void)json_array_extend(json_object_get(report, "Warnings"),
+                                json_object_get(report, "MirrorWarnings"));
+    if (rc == 0 && of_node) {
         rc = what_if_warn_of_images(&d->context, d->plan, json_object_get(report, "Warnings"), &e);
         if (rc == 0)
             rc = lost_files_warn(&d->context, d->plan, json_object_get(report, "Warnings"), &e);

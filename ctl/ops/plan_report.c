@@ -202,6 +202,10 @@ static int fill(struct report *r, json_t *o, struct err *e)
     for (size_t i = 0; i < plan->n_volume_moves; i++)
         (void)json_array_append_new(json_object_get(o, "VolumeMoves"),
                                     move_json(r, plan->volume_moves[i]));
+    if (plan->n_mirror_warnings > 0)
+        (void)json_object_set_new(o, "MirrorWarnings", json_array());
+    for (size_t i = 0; i < plan->n_mirror_warnings; i++)
+        add_warning(r, json_object_get(o, "MirrorWarnings"), plan->mirror_warnings[i]);
     set_text(r, o, "Incomplete", plan->incomplete);
     return rc;
 }

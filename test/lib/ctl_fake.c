@@ -395,6 +395,8 @@ static int fake_start(void *ctx, const struct client_wire *w, struct client_flig
     } else if ((k->leaderless > 0 || k->no_leader) && !stale_read(w)) {
         k->leaderless--;
         refuse(f, ERR_NOT_LEADER, "not the leader");
+    } else if (k->plan != NULL && w->method == SKEP__METHOD__METHOD_PLAN) {
+        answer(f, &k->plan->base);
     } else if (k->harm != NULL && w->method == SKEP__METHOD__METHOD_PLAN) {
         fake_plan(k, (const Skep__PlanRequest *)w->body, f);
     } else if (k->harm != NULL && (client_method(w->method)->flags & CALL_CHANGES) != 0) {

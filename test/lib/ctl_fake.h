@@ -7,6 +7,7 @@
 #include "common/arena.h"
 #include "ctl/client/client.h"
 #include "proto/control.pb-c.h"
+#include "proto/plan.pb-c.h"
 
 #define FAKE_WEB "web00000000000000000000id"
 #define FAKE_API "api00000000000000000000id"
@@ -33,6 +34,7 @@ struct fake {
     int conflicts;                  /* refuse that many updates with CONFLICT */
     int leaderless;                 /* refuse that many calls with NOT_LEADER */
     char *harm;                     /* plans list it, and all changes are refused as unconfirmed */
+    const Skep__PlanResponse *plan; /* the answer to every plan */
     int mutations;
     const Skep__Changes *changes; /* NULL: it is too old to tell them */
     int reads;                    /* of objects, beside those */

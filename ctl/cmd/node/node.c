@@ -17,6 +17,7 @@
 #include "ctl/ops/node.h"
 #include "ctl/ops/task.h"
 #include "ctl/parse/parse.h"
+#include "ctl/show/consent.h"
 #include "ctl/show/output.h"
 #include "ctl/show/pretty.h"
 
@@ -293,6 +294,11 @@ static int change_as_flags(struct ctl *c, Skep__NodeSpec *spec, const void *ctx,
     return 0;
 }
 
+static int write_update(struct ctl *c, const void *ref)
+{
+    return node_change(c, ref, change_as_flags, NULL, &(struct err){ 0 });
+}
+
 static int node_update(struct ctl *c)
 {
     struct err e = { 0 };
@@ -300,7 +306,11 @@ static int node_update(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = node_change(c, flags_arg(c->flags, 0), change_as_flags, NULL, &e);
+    rc = flags_given(c->flags, "availability") && !activates(c)
+             ? consent_to_one_copy(c, write_update, flags_arg(c->flags, 0), &e)
+             : 0;
+    if (rc == 0)
+        rc = node_change(c, flags_arg(c->flags, 0), change_as_flags, NULL, &e);
     if (rc == 0 && flags_given(c->flags, "keep-machine"))
         rc = node_keep_machine(ctl_context(c), flags_arg(c->flags, 0),
                                flags_string(c->flags, "keep-machine"), &e);

@@ -7,6 +7,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/arrival.h"
 #include "ctl/ops/lost_writes.h"
+#include "ctl/show/consent.h"
 #include "ctl/show/screen.h"
 #include "ctl/watch/watch.h"
 #include "proto/volume_moves.pb-c.h"
@@ -223,6 +224,11 @@ static int run(struct ctl *c, const Skep__VolumeMoveResponse *answer, bool cance
     return rc == -ERR_CANCELED ? CMD_EXIT_FAILED : ctl_error(c, rc, &e);
 }
 
+static int write_move(struct ctl *c, const void *body)
+{
+    return context_send(ctl_context(c), METHOD(VOLUME_MOVE), body, NULL, &(struct err){ 0 });
+}
+
 static int volume_move(struct ctl *c)
 {
     Skep__VolumeMoveRequest body = SKEP__VOLUME_MOVE_REQUEST__INIT;
@@ -238,9 +244,13 @@ static int volume_move(struct ctl *c)
         body.node = arena_strdup(&c->arena, flags_arg(c->flags, 1));
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = context_send(ctl_context(c), METHOD(VOLUME_MOVE), &body.base, &answer, &e);
+    int rc = body.cancel ? 0 : consent_to_one_copy(c, write_move, &body.base, &e);
 
-    return rc < 0 ? ctl_error(c, rc, &e) : run(c, (Skep__VolumeMoveResponse *)answer, body.cancel);
+    if (rc == 0)
+        rc = context_send(ctl_context(c), METHOD(VOLUME_MOVE), &body.base, &answer, &e);
+    if (rc < 0)
+        return ctl_error(c, rc, &e);
+    return client_is_dry(c->client) ? 0 : run(c, (Skep__VolumeMoveResponse *)answer, body.cancel);
 }
 
 static int volume_failover(struct ctl *c)
@@ -285,6 +295,9 @@ const struct cmd command_volume_move = {
     .examples = EXAMPLE("Move the volume data of the project shop to the node m3", "ctl volume move shop_data m3"),
     OPTIONS(BOOL("cancel", 0, "Give up the move or failover that is under way"),
             FLAG_MOVE_DETACH,
-            FLAG_MOVE_QUIET),
+            FLAG_DRY_RUN,
+            FLAG_DRY_RUN_FORMAT,
+            FLAG_MOVE_QUIET,
+            BOOL("yes", 'y', "Do not ask before a protected project's mirror is left with one current copy")),
 };
 /* clang-format on */

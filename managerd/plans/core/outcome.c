@@ -8,6 +8,8 @@
 #include "common/message.h"
 #include "common/model/pull_policy.h"
 #include "common/model/reason.h"
+#include "managerd/model/mirrors.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
 #include "managerd/plans/core/slots.h"
 
@@ -31,6 +33,7 @@ struct outcome {
     struct arena arena;
     struct map records;          /* by the service's id */
     struct map left;             /* ids of the nodes that the plan drains, loses or removes */
+    struct map sent;             /* ids of the volumes and mirrors that a change moves */
     struct map started, vacated; /* slots, by whether a task has first started or stopped there */
     Skep__PlanVolumeMove *moves[MOVES_MAX];
     size_t move_count;
@@ -180,11 +183,16 @@ static void note_order(struct outcome *o, struct record *r, const Skep__Task *t,
 
 static void on_volume(struct outcome *o, const Skep__Volume *before, const Skep__Volume *after)
 {
+    if (!o->playing && after != NULL && volume_moving(after) != NULL) {
+        set_add(&o->sent, arena_strdup(&o->arena, after->id));
+        set_add(&o->sent, arena_strdup(&o->arena, after->mirror_id));
+    }
     if (before == NULL || after == NULL || before->operation == NULL || o->move_count == MOVES_MAX)
         return;
     const Skep__VolumeOperation *op = before->operation;
 
-    if (op->type != SKEP__VOLUME_OPERATION__TYPE__MOVE || !set_has(&o->left, op->source->node_id) ||
+    if (op->type != SKEP__VOLUME_OPERATION__TYPE__MOVE ||
+        !(set_has(&o->left, op->source->node_id) || set_has(&o->sent, before->id)) ||
         strcmp(before->holder->node_id, after->holder->node_id) == 0)
         return;
     Skep__PlanVolumeMove *move = MESSAGE_NEW(&o->arena, plan_volume_move);
@@ -253,6 +261,7 @@ void outcome_free(struct outcome *o)
     }
     map_deinit(&o->records);
     map_deinit(&o->left);
+    map_deinit(&o->sent);
     map_deinit(&o->started);
     map_deinit(&o->vacated);
     arena_deinit(&o->arena);
@@ -426,6 +435,84 @@ static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
     map_deinit(&anyway);
 }
 
+/* ---- mirrors that get a new side ---- */
+
+struct pairs {
+    const Skep__Mirror **items;
+    size_t count;
+};
+
+static bool is_drained_by_plan(const struct outcome *o, const Skep__MirrorSide *side)
+{
+    return set_has(&o->left, side->node_id) && node_is_ready(store_node(o->store, side->node_id));
+}
+
+/* Copies the mirrors that have two current sides, and that the changes concern. */
+static struct pairs pairs_of(struct outcome *o)
+{
+    struct pairs all = { 0 };
+
+    EACH_OBJECT (Skep__Mirror, m, o->store, SKEP__KIND__KIND_MIRROR) {
+        if (m->n_sides == 2 && mirror_side_is_current(mirror_standby_side(m)) &&
+            (set_has(&o->sent, m->id) || is_drained_by_plan(o, m->sides[0]) ||
+             is_drained_by_plan(o, m->sides[1])))
+            LIST_ADD(&o->arena, all.count, all.items,
+                     (const Skep__Mirror *)message_clone_arena(&o->arena, &m->base));
+    }
+    return all;
+}
+
+/* Returns false if the mirror still has the sides that it had as `m`. */
+static bool tell_of_new_side(const struct outcome *o, const Skep__Mirror *m, bool late,
+                             struct arena *a, Skep__PlanResponse *answer)
+{
+    const Skep__Mirror *now = mirrors_get(o->store, m->id);
+    const char *from = NULL, *to = NULL;
+    unsigned minutes = mirror_copy_minutes(m) + 1;
+
+    for (size_t i = 0; now != NULL && now->n_sides == 2 && i < 2; i++) {
+        from = mirror_side_on(now, m->sides[i]->node_id) == NULL ? m->sides[i]->hostname : from;
+        to = mirror_side_on(m, now->sides[i]->node_id) == NULL ? now->sides[i]->hostname : to;
+    }
+    if (from == NULL || to == NULL)
+        return false;
+    LIST_ADD(a, answer->n_mirror_warnings, answer->mirror_warnings,
+             arena_printf(a,
+                          "Mirror %s will have only one current copy for about %u minute%s, while "
+                          "%s takes the place of %s.%s",
+                          object_name(&m->base), minutes, minutes == 1 ? "" : "s", to, from,
+                          late ? arena_printf(a,
+                                              " That begins when %s has been drained for %u "
+                                              "minutes; until then it gets every write.",
+                                              from, mirror_patience_minutes(m))
+                               : ""));
+    answer->weakens_protected |= protected_project(o->store, m->stack) != NULL;
+    return true;
+}
+
+/* The keeper replaces a drained side long after all else has come to rest, so this comes last. */
+static void tell_of_new_sides(struct outcome *o, struct pairs all, struct arena *a,
+                              Skep__PlanResponse *answer)
+{
+    unsigned minutes = 0;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < all.count; i++) {
+        const Skep__Mirror *m = all.items[i];
+
+        if (tell_of_new_side(o, m, false, a, answer) || set_has(&o->sent, m->id))
+            continue;
+        minutes = MAX(minutes, mirror_patience_minutes(m));
+        all.items[kept++] = m;
+    }
+    if (kept == 0)
+        return;
+    sandbox_skip(o->sandbox, minutes * UINT64_C(60000));
+    (void)sandbox_play(o->sandbox); /* if it ends early, the plan only says less */
+    for (size_t i = 0; i < kept; i++)
+        (void)tell_of_new_side(o, all.items[i], true, a, answer);
+}
+
 /* ---- the answer ---- */
 
 /* Keeps the first tasks that start or stop, and the first that wait: half of max of each. */
@@ -457,6 +544,7 @@ static int by_name(const void *x, const void *y)
 void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct arena *a,
                   Skep__PlanResponse *answer)
 {
+    const struct pairs pairs = pairs_of(o);
     size_t at = 0;
 
     o->playing = true;
@@ -488,4 +576,5 @@ void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct a
     for (size_t i = 0; i < answer->n_services; i++)
         cut_tasks(answer->services[i],
                   MIN(OUTCOME_TASKS_MAX / answer->n_services, (size_t)OUTCOME_SERVICE_TASKS_MAX));
+    tell_of_new_sides(o, pairs, a, answer);
 }

@@ -222,6 +222,11 @@ void sandbox_wait(struct sandbox *b, uint64_t ms)
     b->quiet_ms = MAX(b->quiet_ms, b->now_ms + MIN(ms, TIME_MS_MAX) + QUIET_MS);
 }
 
+void sandbox_skip(struct sandbox *b, uint64_t ms)
+{
+    b->now_ms += ms;
+}
+
 enum sandbox_end sandbox_play(struct sandbox *b)
 {
     sandbox_wait(b, 0);

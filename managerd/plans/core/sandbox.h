@@ -50,6 +50,8 @@ bool sandbox_must_stop(const struct sandbox *b);
 int sandbox_apply(struct sandbox *b, ProtobufCBinaryData packed, struct err *e) MUST_CHECK;
 /* Makes playing last for at least this long in virtual time, even if nothing happens. */
 void sandbox_wait(struct sandbox *b, uint64_t ms);
+/* Sets the clock forward without playing the time in between. */
+void sandbox_skip(struct sandbox *b, uint64_t ms);
 /* Runs the cores and the agents until the services that matter are at rest. */
 enum sandbox_end sandbox_play(struct sandbox *b);
 
