@@ -1,6 +1,7 @@
 /* Checks U4: once the faults end and a good release is sent, everything converges without further
  * commands. That includes the rules O7, A3, B1, F6 and V5. A gentle seed has to converge without
  * that release, too. */
+#include "managerd/model/mirrors.h"
 #include "managerd/model/rebalance.h"
 #include "managerd/model/spec.h"
 #include "test/sim/cluster_rules.h"
@@ -176,6 +177,20 @@ static void check_problems(struct life *l)
     }
 }
 
+/* Every service runs with its data by now, so a restore would set newer writes aside. */
+static void check_advice(struct life *l)
+{
+    for (size_t i = 0; i < l->problems.list->n_open; i++) {
+        const Skep__Problem *p = l->problems.list->open[i];
+        const Skep__Mirror *m = mirrors_get(l->world.store, p->id);
+
+        if (m != NULL && mirrors_is_lost(l->world.store, m) &&
+            (p->severity != SKEP__PROBLEM__SEVERITY__NOTICE ||
+             strstr(p->detail, "ctl backup restore") != NULL))
+            life_break(l, "U4 advice: %s %s %s. %s", p->kind, p->name, p->summary, p->detail);
+    }
+}
+
 /* A failed release leaves what it cannot take back paused until the operator goes on with it
  * (docs/reference/protected-projects.md). */
 static void resume_paused(struct life *l)
@@ -193,8 +208,10 @@ void mix_await_convergence(struct life *l)
     for (uint64_t ms = STEP_MS; !life_is_broken(l); ms += STEP_MS) {
         world_run_ms(&l->world, STEP_MS);
         check_problems(l);
-        if (has_converged(l, &e))
+        if (has_converged(l, &e)) {
+            check_advice(l);
             break;
+        }
         if (ms >= CALM_MS && l->trace != NULL)
             disks_print(l->disks, l->trace);
         if (ms >= CALM_MS)

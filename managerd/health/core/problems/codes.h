@@ -45,6 +45,7 @@
     X(MIRROR_FILLING, "mirror-filling", "mirror", WARNING)                                         \
     X(MIRROR_NOT_GROWN, "mirror-not-grown", "mirror", WARNING)                                     \
     X(MIRROR_CREATING, "mirror-creating", "mirror", NOTICE)                                        \
+    X(MIRROR_FORMER, "mirror-former", "mirror", NOTICE)                                            \
     X(MIRROR_PULLING, "mirror-pulling", "mirror", NOTICE)                                          \
     X(VOLUME_NOT_MIRRORED, "volume-not-mirrored", "volume", WARNING)                               \
     X(VOLUME_MISSING, "volume-missing", "volume", CRITICAL)                                        \

@@ -279,11 +279,29 @@ static void find_in_comparison(struct scan *s, const Skep__Mirror *m)
                     mirror_standby_side(m)->hostname);
 }
 
+/* The services have gone on elsewhere, so a restore would only set their newer writes aside. */
+static bool find_in_former(struct scan *s, const Skep__Mirror *m)
+{
+    if (!mirrors_is_lost(s->store, m))
+        return false;
+    const struct mirrors_volumes left = mirrors_volumes_of(s->arena, s->store, m, false);
+
+    if (left.count > 0 && mirrors_retired_suffix(m) == NULL)
+        return false;
+    scan_report(s, PROBLEM_MIRROR_FORMER, "was lost, and is no longer used",
+                "It stays for the data that was left on it, until %s",
+                left.count == 0
+                    ? "'ctl volume prune'"
+                    : arena_printf(s->arena, "'ctl volume rm --force %s' and 'ctl volume prune'",
+                                   left.items[0]->id));
+    return true;
+}
+
 void find_in_mirror(struct scan *s, const void *object)
 {
     const Skep__Mirror *m = object;
 
-    if (MIRROR_IS(m, REMOVING))
+    if (MIRROR_IS(m, REMOVING) || find_in_former(s, m))
         return;
     const char *suffix = mirrors_retired_suffix(m);
 

@@ -45,6 +45,7 @@
 #define SIDE(n, node)                                                                              \
     "sides[" #n "].node_id=n" #node " sides[" #n "].hostname=m" #node " sides[" #n                 \
     "].state=CURRENT sides[" #n "].whole=true "
+#define LOST "active_node_id=gone sides[0].node_id=gone sides[1].state=STALE sides[1].whole=false"
 #define MIRRORED MOUNT "spec.mirror.size_bytes=1000"
 #define FLOATS                                                                                     \
     "spec.floating.addresses[0]=192.0.2.9 floating[0].address=192.0.2.9 floating[0].node_id=n2 "
@@ -157,6 +158,10 @@ static const struct row {
       .node = "status.state=NODE_DISCONNECTED" },
     { "node-down:m2! mirror-unavailable:web!", .mirror = "active_node_id=n2", .node = DOWN,
       .service = MIRRORED, .volume = "mirror_id=d" },
+    { "mirror-former:web", .mirror = LOST },
+    { "mirror-former:web.d", .mirror = LOST " spec.annotations.name=web.d",
+      .volume = "mirror_id=d" },
+    { "mirror-unavailable:web!", .mirror = LOST, .service = MIRRORED, .volume = "mirror_id=d" },
     { "mirror-no-failover:web", .mirror = "obstacle=room" },
     { "mirror-pulling:web", .mirror = "obstacle=image pulling=true" },
     { "mirror-syncing:web", .mirror = "sides[1].state=STALE" },
