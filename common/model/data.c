@@ -125,6 +125,12 @@ const Skep__MirrorSide *data_remaining_side(const struct data_facts *d,
 
 bool data_loses_copy(const struct data_facts *d, const struct data_loss *loss)
 {
+    const Skep__MirrorSide *former = d->mirror != NULL ? mirror_former_copy(d->mirror) : NULL;
+
+    /* A former copy matters only when a failover may have to take it. */
+    if (former != NULL && data_is_lost(loss, former->node_id) &&
+        data_remaining_side(d, loss) == NULL)
+        return !MIRROR_IS(d->mirror, REMOVING);
     for (size_t i = 0; d->mirror != NULL && i < d->mirror->n_sides; i++) {
         if (data_is_lost(loss, d->mirror->sides[i]->node_id))
             return !MIRROR_IS(d->mirror, REMOVING);

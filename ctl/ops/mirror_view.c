@@ -58,6 +58,20 @@ struct data_facts mirror_view_facts(const Skep__Mirror *m, const struct objects 
                                     second != NULL ? objects_node(nodes, second->node_id) : NULL };
 }
 
+const Skep__MirrorSide *mirror_view_fallback(const Skep__Mirror *m, const struct objects *nodes,
+                                             const struct data_loss *loss)
+{
+    for (size_t i = m->n_former_sides + 1; i-- > 0;) {
+        const Skep__MirrorSide *side =
+            i == m->n_former_sides ? mirror_standby_side(m) : m->former_sides[i];
+
+        if (side != NULL && side->whole && objects_node(nodes, side->node_id) != NULL &&
+            !data_is_lost(loss, side->node_id))
+            return side;
+    }
+    return NULL;
+}
+
 struct mirror_state mirror_view_state_of(struct arena *a, const struct data_facts *d)
 {
     const Skep__Mirror *m = d->mirror;

@@ -169,8 +169,8 @@ struct strings removal_last_copies(struct arena *a, const struct what_if *v)
         else
             strings_add(a, &found,
                         arena_printf(a,
-                                     "The mirror %s is unavailable, and this host has a copy. See "
-                                     "'ctl status'.",
+                                     "The mirror %s is unavailable, and this host has one of its "
+                                     "disks. See 'ctl status'.",
                                      d.mirror->spec->annotations->name));
     }
     return found;

@@ -95,22 +95,24 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
 {
     const Skep__Mirror *m = d->mirror;
     const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
+    const Skep__MirrorSide *other = mirrors_fallback(s->store, m);
     bool second_has_all = mirror_side_is_current(second) && second->whole &&
                           second->went_back == NULL && d->second != NULL;
     bool first_is_gone = d->active == NULL || (first != NULL && !first->whole);
 
     if (MIRROR_IS(m, IN_DOUBT))
         return advice_if_in_doubt(s, m);
-    if (mirrors_is_lost(s->store, m) && mirrors_remnant(s->store, m) == NULL)
+    if (mirrors_is_lost(s->store, m) && other == NULL)
         return "No host with all its writes is left; use 'ctl backup restore'";
-    if (mirrors_is_lost(s->store, m) && !node_is_ready(d->second))
+    if (mirrors_is_lost(s->store, m) && !node_is_ready(store_node(s->store, other->node_id)))
         return "No host with all its writes is left. Start the host of the older copy, or use 'ctl "
                "backup restore'";
     if (first != NULL && !first->whole && !second_has_all)
-        return advice_without_copy(s, d->active != NULL ? first : second);
+        return advice_without_copy(s, d->active != NULL ? first : other != NULL ? other : second);
     if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second) &&
         !(first_is_gone && second_has_all))
-        return advice_after_setback(s, second);
+        return advice_after_setback(s, other == NULL && mirror_side_is_current(second) ? second
+                                                                                       : other);
     if (!second_has_all)
         return advice_for_last_copy(s, first, d->active);
     if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))
@@ -127,6 +129,16 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
         "The copy on %s has all flushed writes too, and the tasks go on when either host "
         "can run them",
         second->hostname);
+}
+
+static const char *note_on_former(const struct scan *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *side = mirrors_fallback(s->store, m);
+
+    if (side == NULL || side == mirror_standby_side(m))
+        return "";
+    return arena_printf(s->arena, ". Node %s keeps a former copy, with the writes until %s",
+                        side->hostname, scan_when(s, side->since));
 }
 
 static const char *advice_if_alone(const struct scan *s, const struct data_facts *d)
@@ -197,8 +209,8 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
                     "%s. %s", cause, advice_if_alone(s, &d));
         break;
     case MIRROR_UNAVAILABLE:
-        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause,
-                    advice_if_unavailable(s, &d));
+        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s%s. %s", cause,
+                    note_on_former(s, m), advice_if_unavailable(s, &d));
         break;
     }
 }

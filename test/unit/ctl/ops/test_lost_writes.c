@@ -18,6 +18,10 @@
     " mirror.sides[" #n "].state=CURRENT mirror.sides[" #n "].whole=true"
 #define MIRRORED "volume.mirror_id=m " COPY("MOVED_AWAY")
 #define STALE "mirror.sides[1].state=STALE mirror.sides[1].since=" AT
+#define HALF STALE " mirror.sides[1].whole=false"
+#define FORMER                                                                                     \
+    " mirror.former_sides[0].node_id=w3 mirror.former_sides[0].hostname=w3 "                       \
+    "mirror.former_sides[0].whole=true mirror.former_sides[0].since=" AT
 #define FOR_GOOD "which was noticed" AGO "A failover to it loses them for good, in all volumes"
 
 static const struct {
@@ -51,6 +55,15 @@ static const struct {
       { "volume", "failover", "data" },
       "was taken" },
     { MIRRORED, STALE, { "node", "rm", "-f", "w1" }, FOR_GOOD },
+    { MIRRORED, HALF, { "node", "rm", "-f", "w1" }, "No host but w1 will have a whole copy" },
+    { MIRRORED, HALF FORMER, { "node", "rm", "-f", "w1" }, "db on w3 may lack the writes" },
+    { MIRRORED, HALF FORMER, { "node", "rm", "-f", "w3" }, NULL },
+    { MIRRORED,
+      HALF FORMER " mirror.sides[0].whole=false",
+      { "node", "rm", "-f", "w3" },
+      "No host but w1" },
+    { MIRRORED, HALF FORMER, { "volume", "failover", "data", "--from=w3" }, FOR_GOOD },
+    { MIRRORED, HALF, { "volume", "failover", "data", "--from=w2" }, NULL },
     { MIRRORED, "", { "node", "rm", "-f", "w1" }, NULL },
     { MIRRORED, "mirror.obstacle=memory", { "node", "rm", "-f", "w1" }, NULL },
 };
@@ -73,6 +86,7 @@ TEST(a_command_says_first_which_writes_it_gives_up)
         add(&k, "cluster.feature_level=6", "cluster.spec.annotations.name=c");
         add(&k, "node.status.state=NODE_READY", "node.id=w1 node.spec.annotations.name=w1");
         add(&k, "node.status.state=NODE_READY", "node.id=w2 node.spec.annotations.name=w2");
+        add(&k, "node.status.state=NODE_READY", "node.id=w3 node.spec.annotations.name=w3");
         add(&k,
             "volume.id=data volume.spec.annotations.name=data volume.holder.node_id=w1 "
             "volume.holder.hostname=w1 volume.claims[0].service=web",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/message.h"
 #include "common/model/level.h"
 #include "common/tls/x509.h"
 #include "managerd/health/core/problems/scan.h"
@@ -300,6 +301,8 @@ static const struct {
                   "sides[1].went_back.count=1 sides[1].stamp.written_at=1h" },
       "naming the copy that was written last" },
     { { .mirror = "", .node = "spec.availability=AVAILABILITY_DRAIN" }, "has two copies, but" },
+    { { .mirror = "sides[0].went_back.count=1 sides[1].state=STALE sides[1].whole=false" },
+      "Every copy has gone back" },
     { { .mirror = "sides[1].node_id=gone" }, "m2 was removed. It gets a second copy when" },
     { { .mirror = "used_bytes=1000" }, "is full: It has 0B free" },
     { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
@@ -326,6 +329,23 @@ TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
         arena_printf(&f.arena, "%s: %s", p.list->open[0]->summary, p.list->open[0]->detail);
 
     ck_assert_msg(strcasestr(text, wordings[_i].text) != NULL, "%s", text);
+}
+
+TEST(an_unavailable_mirror_names_its_former_side)
+{
+    build(&(struct row){ .mirror = LOST " sides[1].attachment=1 former_sides[0].node_id=n3 "
+                                        "former_sides[0].hostname=m3 former_sides[0].whole=true",
+                         .volume = "mirror_id=d" });
+    Skep__Node *node = (Skep__Node *)message_clone_arena(&f.arena, &store_node(f.s, "n3")->base);
+
+    node->description->feature_level = LEVEL_NEWEST;
+    node->description->mirrors = NULL;
+    store_tx_update(f.tx, &node->base, 0, 0);
+    store_tx_raise(f.tx, LEVEL_NEWEST);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    expect(0, "mirror-unavailable:web!", "");
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "Node m3 keeps a former copy, with the"));
+    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "ctl volume failover"));
 }
 
 TEST(hosts_that_refuse_a_floating_address_alike_share_a_sentence)
