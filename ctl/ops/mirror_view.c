@@ -130,6 +130,8 @@ static json_t *side_json(const Skep__Mirror *m, const Skep__MirrorSide *side)
     json_set_string(o, "NodeID", side->node_id);
     json_set_string(o, "State", state);
     (void)json_object_set_new(o, "Active", json_boolean(side == mirror_active_side(m)));
+    (void)json_object_set_new(o, "Whole", json_boolean(side->whole));
+    json_set_time(o, "Since", side->since);
     json_set_string(o, "Error", side->error);
     return o;
 }
@@ -175,6 +177,11 @@ json_t *mirror_view_json(const struct data_facts *d)
     for (size_t i = 0; i < m->n_sides; i++)
         (void)json_array_append_new(sides, side_json(m, m->sides[i]));
     (void)json_object_set_new(o, "Sides", sides);
+    if (m->n_former_sides > 0)
+        (void)json_object_set_new(o, "FormerSides", json_array());
+    for (size_t i = 0; i < m->n_former_sides; i++)
+        (void)json_array_append_new(json_object_get(o, "FormerSides"),
+                                    side_json(m, m->former_sides[i]));
     if (m->comparing != NULL)
         (void)json_object_set_new(o, "Comparison", comparison_json(m->comparing, "UpdatedAt"));
     if (m->compared != NULL)

@@ -194,7 +194,46 @@ static int compare_volumes(const void *a, const void *b)
     return order != 0 ? order : text_compare_natural(x->holder->hostname, y->holder->hostname);
 }
 
-static int list_deleted(struct ctl *c)
+static const struct column aside_columns[] = {
+    { "ID", "ID" },     { "Name", "NAME" },   { "Kind", "KIND" },        { "Node", "NODE" },
+    { "Size", "SIZE" }, { "Taken", "TAKEN" }, { "Until", "KEPT UNTIL" }, { 0 }
+};
+static const struct listing aside_listing = {
+    aside_columns, "{{.Name}}\t{{.Kind}}\t{{.Node}}\t{{.Size}}\t{{.Taken}}\t{{.Until}}",
+    "name: {{.Name}}\nkind: {{.Kind}}\nnode: {{.Node}}\nsize: {{.Size}}\ntaken: {{.Taken}}\n"
+    "until: {{.Until}}\n"
+};
+
+/* m is the volume's mirror, or NULL. */
+static void add_aside(struct ctl *c, const Skep__Volume *v, const Skep__Mirror *m, json_t *rows)
+{
+    const Skep__MirrorSide *side = m != NULL ? mirror_former_copy(m) : NULL;
+    char until[TEXT_TIME_MAX];
+
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *copy = v->copies[i];
+        const bool moved = copy->role == SKEP__VOLUME_COPY__ROLE__MOVED_AWAY;
+
+        if (volume_copy_exists(copy) && copy->kept_until == 0 &&
+            (moved || copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED))
+            (void)json_array_append_new(
+                rows,
+                json_pack(
+                    "{ssssssssssssss}", "ID", copy->id, "Name", v->spec->annotations->name, "Kind",
+                    moved ? "moved away" : "superseded", "Node", copy->host->hostname, "Size",
+                    copy->size_bytes > 0 ? size_text(&c->arena, copy->size_bytes) : "", "Taken",
+                    ago(c, copy->taken_at), "Until",
+                    copy->spared_until != 0 ? deleted_time(until, copy->spared_until) : "pruned"));
+    }
+    if (side != NULL)
+        (void)json_array_append_new(
+            rows, json_pack("{ssssssssssssss}", "ID", side->disk_id, "Name",
+                            v->spec->annotations->name, "Kind", "former side", "Node",
+                            side->hostname, "Size", size_text(&c->arena, m->size_bytes), "Taken",
+                            ago(c, side->since), "Until", "two sides are current"));
+}
+
+static int list_copies(struct ctl *c, bool aside)
 {
     static const struct column kept[] = { { "ID", "ID" },
                                           { "Name", "NAME" },
@@ -209,20 +248,23 @@ static int list_deleted(struct ctl *c)
         "{{.Until}}\n"
     };
     char at[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
-    struct objects list = { 0 };
+    struct objects list = { 0 }, mirrors = { 0 };
     struct err e = { 0 };
     int rc = apply_filters(c, NULL, &(bool){ false }, &e);
 
     if (rc == 0 && ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    if (rc < 0 || (rc = list_chosen(c, NULL, &list, &e)) < 0)
+    if (rc < 0 || (rc = list_chosen(c, NULL, &list, &e)) < 0 ||
+        (aside && (rc = mirror_view_list(ctl_context(c), &mirrors, &e)) < 0))
         return ctl_error(c, rc, &e);
     json_t *rows = json_array();
 
     for (size_t i = 0; i < list.count; i++) {
         const Skep__Volume *v = list.items[i]->volume;
 
-        for (size_t k = 0; k < v->n_copies; k++) {
+        if (aside)
+            add_aside(c, v, mirror_view_get(&mirrors, v->mirror_id), rows);
+        for (size_t k = 0; k < v->n_copies && !aside; k++) {
             const Skep__VolumeCopy *copy = v->copies[k];
 
             if (copy->kept_until != 0 && volume_copy_exists(copy))
@@ -236,12 +278,16 @@ static int list_deleted(struct ctl *c)
                               "Until", deleted_time(until, copy->kept_until)));
         }
     }
-    return output_rows(c, &deleted, rows);
+    return output_rows(c, aside ? &aside_listing : &deleted, rows);
 }
 
 static int volume_ls(struct ctl *c)
 {
-    return flags_bool(c->flags, "deleted") ? list_deleted(c) : volume_ls_of(c, NULL);
+    const bool aside = flags_bool(c->flags, "aside"), deleted = flags_bool(c->flags, "deleted");
+
+    if (aside && deleted)
+        return ctl_fail(c, "give either --aside or --deleted");
+    return aside || deleted ? list_copies(c, aside) : volume_ls_of(c, NULL);
 }
 
 int volume_ls_of(struct ctl *c, const struct objects *services)
@@ -507,7 +553,8 @@ static int volume_prune(struct ctl *c)
 const struct cmd command_volume_ls = {
     .name = "volume ls", .alias = "volume list", .run = volume_ls,
     .summary = "List the named local volumes of all nodes",
-    OPTIONS(BOOL("deleted", 0, "List the removed volumes that protected projects keep for a day"),
+    OPTIONS(BOOL("aside", 0, "List the earlier copies that are set aside, and the former sides of mirrors"),
+            BOOL("deleted", 0, "List the removed volumes that protected projects keep for a day"),
             LIST("filter", 'f', "filter", "Filter output by name, node or service (e.g. \"node=host1\")", NULL),
             FLAG_FORMAT(""),
             BOOL("quiet", 'q', "Only display IDs")),

@@ -141,6 +141,35 @@ TEST_LOOP(volume_ls_and_inspect, 0, data_situation_count)
     says_if(s->protection == PROTECTION_MIRROR, inspected, "\"Safe\": true");
 }
 
+#define COPY(n, role)                                                                              \
+    " copies[" #n "].id=c" #n " copies[" #n "].host.hostname=n2 copies[" #n "].role=" role
+
+TEST(what_is_set_aside)
+{
+    static const struct data_situation kept = {
+        .name = "copies and sides are set aside",
+        .volume = "copies[0].spared_until=1767452645s copies[0].taken_at=1767366125s "
+                  "copies[0].size_bytes=2MiB "
+                  "copies[2].kept_until=1767452645s copies[4].removing=true" COPY(0, "MOVED_AWAY")
+                      COPY(1, "SUPERSEDED") COPY(2, "SUPERSEDED") COPY(3, "STANDBY")
+                          COPY(4, "MOVED_AWAY"),
+        .mirror =
+            "former_sides[0].hostname=n4 former_sides[1].hostname=n3 former_sides[1].whole=true "
+            "former_sides[1].since=1767366125s",
+    };
+    const Skep__Volume *v = enter(&kept);
+
+    same(CTL("volume", "ls", "--aside",
+             "--format={{.Name}},{{.Kind}},{{.Node}},{{.Size}},{{.Taken}},{{.Until}}"),
+         "shop_data,moved away,n2,2MiB,2 minutes ago,2026-01-03T15:04:05Z\n"
+         "shop_data,superseded,n2,,,pruned\n"
+         "shop_data,former side,n3,1GiB,2 minutes ago,two sides are current\n");
+    same(CTL("volume", "ls", "--aside", "-q", "--filter=name=other"), "");
+    says_if(true, CTL("volume", "ls", "--aside"), "KEPT UNTIL");
+    says_if(true, CTL("volume", "inspect", v->id), "\"SparedUntil\": \"2026-01-03T15:04:05");
+    says_if(true, CTL("inspect", "--type=mirror", "shop"), "\"FormerSides\"");
+}
+
 TEST_LOOP(why, 0, data_situation_count)
 {
     (void)enter(&data_situations[_i]);
