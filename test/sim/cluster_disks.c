@@ -209,16 +209,6 @@ static void check_volume(struct disks *d, const Skep__Volume *v, bool after_acci
     }
 }
 
-/* This excuses two faults of the product. No inventory lists an incomplete copy, so it stays once
- * an accident has parted it from its record. Restored managers can forget a mirror's former side,
- * which then stays mounted. */
-static bool is_forgotten(const struct disks *d, const char *node_id, const struct folder *f)
-{
-    const Skep__Mirror *m = mirrors_get(d->world->store, f->mirror.s);
-
-    return f->incomplete || (m != NULL && mirror_side_on(m, node_id) == NULL);
-}
-
 const char *disks_settled(struct disks *d, bool after_accident)
 {
     const struct store *s = d->world->store;
@@ -234,8 +224,10 @@ const char *disks_settled(struct disks *d, bool after_accident)
         for (size_t k = 0; k < DATA_FOLDERS_MAX; k++) {
             const struct folder *f = &d->hosts[i].disk->folders[k];
 
+            /* "An unfinished copy stays on its host if a snapshot, a clone or restored managers
+             * have parted it from its record" (docs/reference/volumes.md, "Limits"). */
             if (f->volume[0] != '\0' && !is_recorded(d, node_id, f) &&
-                !(after_accident && is_forgotten(d, node_id, f)))
+                !(after_accident && f->incomplete))
                 data_broken(&d->data, "n%zu has %s %s without a record", i, f->volume, f->copy.s);
         }
     }

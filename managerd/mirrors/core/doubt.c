@@ -14,9 +14,11 @@ bool doubt_is_restored(const struct store *s)
     return store_cluster(s) != NULL && store_cluster(s)->generation > 1;
 }
 
+/* An older leader has created its mirrors without a generation. */
 bool doubt_applies(const struct store *s, const Skep__Mirror *m)
 {
-    return m->in_doubt || (m->epoch > 0 && m->generation != store_cluster(s)->generation);
+    return m->in_doubt || ((m->epoch > 0 || doubt_is_restored(s)) &&
+                           m->generation != store_cluster(s)->generation);
 }
 
 static bool is_ahead(const struct look *l, const Skep__MirrorSide *side)
@@ -119,11 +121,30 @@ static bool has_confirmed(const struct look *l, const Skep__MirrorSide *side)
     return !is_ahead(l, side);
 }
 
-/* A STALE side cannot have become active without the active one having stored a later epoch. */
+bool doubt_awaits(const Skep__Node *node)
+{
+    const Skep__NodeDescription *d = node->description;
+
+    return d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0';
+}
+
+static bool all_have_reported(const struct look *l)
+{
+    EACH_OBJECT (Skep__Node, node, l->env->store, SKEP__KIND__KIND_NODE) {
+        if (look_report(l, node->id) == NULL && doubt_awaits(node))
+            return false;
+    }
+    return true;
+}
+
+/* A STALE side cannot have become active without the active one having stored a later epoch. But a
+ * mirror without a file system may have begun anew on any hosts, without a word to its sides. */
 static bool is_confirmed(const struct look *l)
 {
     const Skep__MirrorSide *active = mirror_active_side(l->m), *standby = mirror_standby_side(l->m);
 
+    if (!l->m->formatted && !all_have_reported(l))
+        return false;
     return active == NULL ||
            (has_confirmed(l, active) &&
             (standby == NULL || has_confirmed(l, standby) ||
@@ -137,34 +158,58 @@ static bool is_deleted(const Skep__MirrorStatus *status)
            !status->stored->active && status->stored->peer == NULL;
 }
 
-bool doubt_awaits(const Skep__Node *node)
-{
-    const Skep__NodeDescription *d = node->description;
-
-    return d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0';
-}
-
 /* Tells whether all hosts have reported, and none has a disk: the mirror was removed after the
  * backup. */
 static bool is_gone(const struct look *l)
 {
-    const struct store *s = l->env->store;
-
     for (size_t i = 0; i < l->m->n_sides; i++) {
         if (look_report(l, l->m->sides[i]->node_id) == NULL)
             return false;
     }
-    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
-        const Skep__MirrorReport *report = look_report(l, node->id);
+    for (size_t at = 0; at < l->k->report_count; at++) {
+        const Skep__MirrorReport *report = l->k->reports[at].message;
 
-        if (report == NULL && doubt_awaits(node))
-            return false;
-        for (size_t i = 0; report != NULL && i < report->n_statuses; i++) {
+        for (size_t i = 0; i < report->n_statuses; i++) {
             if (same(report->statuses[i]->id, l->m->id) && !is_deleted(report->statuses[i]))
                 return false;
         }
     }
-    return true;
+    return all_have_reported(l);
+}
+
+/* Tells whether the lost managers had replaced the disk before the epoch that the sides have
+ * confirmed. Any other disk without a record may have data that the mirror never had. */
+static bool was_replaced(const struct look *l, const struct report *r, const Skep__MirrorStatus *s)
+{
+    const Skep__MirrorSide *own = s->stored != NULL ? s->stored->own : NULL;
+    const uint64_t confirmed = l->memo->confirmed_epoch;
+
+    return same(s->id, l->m->id) && own != NULL && is_plausible(own) && !is_deleted(s) &&
+           same(own->node_id, r->node.s) && s->epoch <= confirmed &&
+           s->epoch / EPOCH_GAP == confirmed / EPOCH_GAP &&
+           mirror_side_on(l->m, r->node.s) == NULL &&
+           mirror_former_side_on(l->m, r->node.s) == NULL;
+}
+
+/* Records the disks that came and went after the backup. They may be whole without saying so, and
+ * are therefore left alone until the mirror has two current copies. */
+static void find_former_sides(struct look *l)
+{
+    const struct data_facts d = mirrors_facts(l->env->store, l->m);
+
+    if (l->memo->confirmed_epoch == 0 ||
+        !mirror_side_can_serve(mirror_standby_side(l->m), d.second))
+        return;
+    for (const struct report *r = l->k->reports; r < l->k->reports + l->k->report_count; r++) {
+        for (size_t i = 0; i < r->message->n_statuses; i++) {
+            const Skep__MirrorStatus *s = r->message->statuses[i];
+
+            if (was_replaced(l, r, s))
+                mirror_add_former(
+                    l->env, l->arena, l->m,
+                    (Skep__MirrorSide *)message_clone_arena(l->arena, &s->stored->own->base));
+        }
+    }
 }
 
 bool doubt_settle(struct look *l)
@@ -174,6 +219,7 @@ bool doubt_settle(struct look *l)
     if (!doubt_applies(l->env->store, m) && !is_ahead(l, mirror_active_side(m)) &&
         !is_ahead(l, mirror_standby_side(m))) {
         m->generation = store_cluster(l->env->store)->generation;
+        find_former_sides(l);
         return false;
     }
     const Skep__MirrorAssignment *latest = latest_stored(l);
@@ -194,6 +240,7 @@ bool doubt_settle(struct look *l)
     mirrors_set_label(l->arena, m, MIRRORS_UNLISTED, m->in_doubt || m->formatted);
     if (!m->in_doubt) {
         m->generation = store_cluster(l->env->store)->generation;
+        l->memo->confirmed_epoch = m->formatted ? m->epoch : 0;
         m->epoch += EPOCH_GAP;
     }
     return true;
@@ -247,13 +294,17 @@ static void make_way(const struct look *l, const Skep__Mirror *old, struct store
     }
 }
 
+/* A namesake that has been through a doubt is from the backup. If it has data it keeps its name,
+ * and the volumes move to it. One that was created since the restore stays alone (MIRRORS_SHADOWS),
+ * because its tasks have begun with empty volumes. */
 static bool take_in(struct look *l, const Skep__MirrorAssignment *as, struct store_tx *tx)
 {
     const struct store *s = l->env->store;
     const Skep__Mirror *namesake =
         (const Skep__Mirror *)store_find_name(s, SKEP__KIND__KIND_MIRROR, as->name);
 
-    if (namesake != NULL && (namesake->formatted || doubt_applies(s, namesake)))
+    if (namesake != NULL &&
+        (doubt_applies(s, namesake) || (namesake->formatted && namesake->epoch < EPOCH_GAP)))
         return false;
     l->m = mirrors_draft(l->arena, as->name, 0);
     l->m->id = as->id;
@@ -262,8 +313,11 @@ static bool take_in(struct look *l, const Skep__MirrorAssignment *as, struct sto
     l->m->in_doubt = true;
     mirrors_set_label(l->arena, l->m, MIRRORS_UNLISTED, true);
     mirrors_set_label(l->arena, l->m, MIRRORS_UNOWNED, true);
-    if (namesake != NULL)
+    if (namesake != NULL && namesake->formatted)
+        l->m->spec->annotations->name = mirrors_retired_name(l->arena, l->m);
+    else if (namesake != NULL)
         make_way(l, namesake, tx);
+    mirrors_set_label(l->arena, l->m, MIRRORS_AWAITS_LIST, mirrors_retired_suffix(l->m) != NULL);
     store_tx_create(tx, &l->m->base);
     return true;
 }

@@ -25,12 +25,13 @@ struct report {
 struct memo {
     struct id mirror;
     uint64_t stalled_ms, useless_ms, releasing_ms, pulling_ms, unfit_ms;
-    uint64_t hung_until_ms; /* the standby side counts as just back from a hang until then */
-    uint64_t lacking_ms;    /* the standby host lacks an image */
-    uint64_t obstacle_ms;   /* Mirror.obstacle is out of date */
-    uint64_t retry_ms;      /* no automatic change of sides begins before */
-    uint64_t figures_ms;    /* the figures are not stored again before */
-    uint64_t fit_version;   /* keeper.news_version when the standby host last had no misfit */
+    uint64_t hung_until_ms;   /* the standby side counts as just back from a hang until then */
+    uint64_t lacking_ms;      /* the standby host lacks an image */
+    uint64_t obstacle_ms;     /* Mirror.obstacle is out of date */
+    uint64_t retry_ms;        /* no automatic change of sides begins before */
+    uint64_t figures_ms;      /* the figures are not stored again before */
+    uint64_t fit_version;     /* keeper.news_version when the standby host last had no misfit */
+    uint64_t confirmed_epoch; /* in which this leader has ended a doubt and found the data */
 };
 
 struct keeper {

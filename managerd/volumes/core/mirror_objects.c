@@ -58,6 +58,7 @@ static void create(struct run *r, const struct wish *w)
 
     m->id = arena_strdup(&r->arena, id_from_prng(r->env->prng).s);
     m->stack = (char *)w->stack;
+    m->generation = store_cluster(r->env->store)->generation;
     store_tx_create(r->tx, &m->base);
 }
 

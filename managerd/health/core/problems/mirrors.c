@@ -44,7 +44,8 @@ static const char *advice_after_setback(const struct scan *s, const Skep__Mirror
 static const char *advice_if_in_doubt(const struct scan *s, const Skep__Mirror *m)
 {
     const char *otherwise =
-        mirrors_is_lost(s->store, m)
+        !m->formatted ? "remove its node with 'ctl node rm'"
+        : mirrors_is_lost(s->store, m)
             ? "use 'ctl backup restore', or go on with an older copy by 'ctl volume failover "
               "VOLUME'"
             : arena_printf(s->arena, "'ctl volume failover %s' says what is left",

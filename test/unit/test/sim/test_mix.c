@@ -35,7 +35,7 @@ TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 12)
     ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 13)
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 14)
 {
     static const uint64_t seeds[] = {
         1430,  3223,  30526, /* a snapshot brings back a volume that has left the mirror */
@@ -47,6 +47,7 @@ TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 13)
         31505, 33040, /* a comparison moves a mirror while a plan comes true */
         36664,        /* a mirror loses its only disk before it has a volume */
         32353,        /* a secret is destroyed after an update that has continued */
+        1493,         /* a newer mirror has the name of one in the backup */
     };
 
     ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
@@ -113,7 +114,7 @@ TEST_LOOP(seeds_with_unfit_hosts_that_have_failed_pass, 0, 5)
     ck_assert_str_eq(mix_run_unfit(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_releases_that_have_failed_pass, 0, 14)
+TEST_LOOP(seeds_with_releases_that_have_failed_pass, 0, 15)
 {
     static const uint64_t seeds[] = {
         2800,  3941,         /* a migration fails just before its dependency goes */
@@ -126,6 +127,7 @@ TEST_LOOP(seeds_with_releases_that_have_failed_pass, 0, 14)
         33030,               /* the tasks that have written leave the history */
         34545,               /* a failed migration is stopped and started */
         35280,               /* the last completed version leaves the history */
+        33759,               /* the managers' backup has a mirror without sides */
     };
 
     ck_assert_str_eq(mix_run_releases(seeds[_i], NULL).broken, "");

@@ -89,3 +89,32 @@ TEST(restored_managers_do_not_delete_one_that_serves_again)
     expect_safe("n1", "n0");
     ck_assert_uint_eq(mirror()->n_former_sides, 0);
 }
+
+/* The mirror has gone on to n1 and n2, and n0 is off. The backup has never heard of n0's disk. In
+ * the second case it has no sides at all. */
+TEST_LOOP(restored_managers_delete_one_that_their_backup_lacks, 0, 2)
+{
+    drbd_set_link(d, 2, true);
+    run_ms(20000);
+    power(0, false);
+    run_ms(30 * 60 * 1000);
+    expect_safe("n2", "n1");
+    Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    backup->n_former_sides = 0;
+    if (_i == 1) {
+        backup->n_sides = backup->epoch = 0;
+        backup->formatted = false;
+        backup->active_node_id = (char *)"";
+    }
+    restore(backup);
+    restore(backup); /* this world begins below the first generation */
+    run_ms(30000);
+    expect_safe("n2", "n1");
+    ck_assert_uint_eq(drbd_disk_count(d, 0), 1);
+    power(0, true);
+    run_ms(30000);
+    expect_safe("n2", "n1");
+    ck_assert_uint_eq(drbd_disk_count(d, 0), 0);
+    ck_assert_uint_eq(mirror()->n_former_sides, 0);
+}

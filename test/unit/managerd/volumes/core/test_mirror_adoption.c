@@ -135,6 +135,35 @@ TEST(a_new_mirror_that_is_in_use_keeps_its_name_and_says_what_it_hides)
     ck_assert(mirrors_has_label(the_mirror(), MIRRORS_SHADOWS));
 }
 
+/* The backup has the mirror without sides, or with one that it has since left. */
+TEST_LOOP(a_mirror_that_the_backup_has_unformatted_waits_for_all_hosts, 0, 2)
+{
+    deploy("db", SHOP_MIRROR DATA);
+    while (the_mirror() == NULL)
+        world_tick(&w);
+    Skep__Mirror *early = (Skep__Mirror *)message_clone_arena(&arena, &the_mirror()->base);
+
+    run_s(5);
+    const char *first = active(), *disk = keep(mirror_active_side(the_mirror())->disk_id);
+
+    restore(store_snapshot_take(w.store));
+    ck_assert(!early->formatted && early->n_sides == 2);
+    for (size_t i = 0; i < early->n_sides; i++)
+        early->sides[i]->disk_id = keep(id_from_prng(&w.prng).s);
+    early->n_sides = _i == 0 ? 0 : 1;
+    early->epoch = _i == 0 ? 0 : 1;
+    early->sides[0]->node_id = keep(mirror_standby_side(the_mirror())->node_id);
+    early->active_node_id = _i == 0 ? (char *)"" : early->sides[0]->node_id;
+    store_tx_update(w.tx, &early->base, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    for (size_t i = 0; i < HOSTS; i++)
+        reports[i].n_statuses *= same(nodes[i], first);
+    report_disks(first);
+    ck_assert(the_mirror()->in_doubt);
+    report_disks(NULL);
+    ck_assert_str_eq(mirror_active_side(the_mirror())->disk_id, disk);
+}
+
 static void lose_active_copy(void)
 {
     Skep__Mirror *m = (Skep__Mirror *)message_clone_arena(&arena, &the_mirror()->base);
