@@ -112,7 +112,8 @@ enum discard_verdict discard_judge_copy(const struct core_env *env, const Skep__
 
 /* ---- mirrors ---- */
 
-/* The active host alone is one loss away from nothing, so a whole disk waits for its successor. */
+/* The active host alone is one loss away from nothing, so a disk waits for its successor. Its
+ * `whole` may be from a late report, and decides nothing here. */
 bool discard_removes_former(const struct store *s, const Skep__Mirror *m,
                             const Skep__MirrorSide *side)
 {

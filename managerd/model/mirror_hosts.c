@@ -74,7 +74,7 @@ static int check_host(const struct store *s, const struct mirror_need *need, con
     if (support->lack[0] != '\0')
         return err_set(e, ERR_PRECONDITION, "node %s: %s", host, support->lack);
     if (need->mirror != NULL && mirror_former_side_on(need->mirror, node->id) != NULL &&
-        mirror_former_side_on(need->mirror, node->id)->whole)
+        mirror_former_side_on(need->mirror, node->id)->created)
         return 0; /* that disk becomes the side */
     return check_room(s, node, need->size_bytes, e);
 }

@@ -166,7 +166,8 @@ bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v)
 /* DRBD's own record of what the side lacks has gone to its successor. */
 bool mirrors_can_return(const struct store *s, const Skep__Mirror *m, const Skep__MirrorSide *side)
 {
-    return side->whole && mirrors_prove(s, m) && mirrors_node_proves(store_node(s, side->node_id));
+    return side->created && mirrors_prove(s, m) &&
+           mirrors_node_proves(store_node(s, side->node_id));
 }
 
 const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirror *m)
@@ -179,7 +180,7 @@ const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirr
         const Skep__MirrorSide *side = m->former_sides[i];
         const Skep__Node *node = store_node(s, side->node_id);
 
-        if (node != NULL && mirrors_can_return(s, m, side) &&
+        if (node != NULL && side->whole && mirrors_can_return(s, m, side) &&
             mirror_side_on(m, side->node_id) == NULL &&
             (best == NULL || (node_is_ready(node) && !node_is_ready(store_node(s, best->node_id)))))
             best = side;

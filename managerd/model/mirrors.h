@@ -48,7 +48,7 @@ bool mirrors_is_lost(const struct store *s, const Skep__Mirror *m);
 bool mirrors_is_stranded(const struct store *s, const Skep__Mirror *m);
 /* Tells whether a mirror still has v's data, even if v's holder is lost. */
 bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v);
-/* Tells whether a former side has a whole copy, and could become a side again. */
+/* Tells whether a former side still has its disk, and could become a side again. */
 bool mirrors_can_return(const struct store *s, const Skep__Mirror *m, const Skep__MirrorSide *side);
 /* Returns the whole copy on a node of the cluster that a failover would take, or NULL: the standby
  * side, or else a former one. */

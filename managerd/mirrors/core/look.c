@@ -119,8 +119,10 @@ void look_take_reports(struct look *l)
         const Skep__MirrorStatus *status = look_status(l, side);
 
         /* A disk that is not attached says nothing, unless it is gone. */
-        if (status != NULL && status->disk != MIRROR_DISK(UNKNOWN))
-            side->whole = status->disk == MIRROR_DISK(WHOLE);
+        if (status == NULL || status->disk == MIRROR_DISK(UNKNOWN))
+            continue;
+        side->whole = status->disk == MIRROR_DISK(WHOLE);
+        side->created = status->disk != MIRROR_DISK(ABSENT);
     }
     for (size_t i = 0; i < l->m->n_sides; i++) {
         Skep__MirrorSide *side = l->m->sides[i];

@@ -79,7 +79,8 @@ static const Skep__MirrorSide *second_of(const struct store *s, const Skep__Mirr
     for (size_t i = 0; i < m->n_former_sides; i++) {
         const Skep__MirrorSide *side = m->former_sides[i];
 
-        if (is_named(side, from) && side == mirror_former_side_on(m, side->node_id) &&
+        if (is_named(side, from) && side->whole &&
+            side == mirror_former_side_on(m, side->node_id) &&
             mirror_side_on(m, side->node_id) == NULL && mirrors_can_return(s, m, side))
             return side;
     }

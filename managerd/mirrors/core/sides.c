@@ -45,7 +45,7 @@ const char *sides_misfit(const struct look *l, const Skep__Node *node)
     return why != NULL ? arena_strdup(l->arena, why) : NULL;
 }
 
-/* Tells whether the node's former disk is whole and stays, so that it can catch up again. */
+/* Tells whether the node's former disk stays, so that it can catch up again. */
 static bool keeps_former(const struct look *l, const Skep__Node *node)
 {
     const Skep__MirrorSide *side = mirror_former_side_on(l->m, node->id);
@@ -74,7 +74,7 @@ static uint64_t merit_of(const struct look *l, struct mirrors_volumes coming,
 
     if (node_unfit_for_tasks(node))
         return 1;
-    if (keeps_former(l, node)) /* it is not whole while it catches up */
+    if (keeps_former(l, node)) /* a failover cannot take it while it catches up */
         return 2 + (mib != 0);
     for (size_t i = 0; i < coming.count; i++) {
         if (same(coming.items[i]->holder->node_id, node->id))
