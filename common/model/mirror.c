@@ -48,7 +48,7 @@ const Skep__MirrorSide *mirror_standby_side(const Skep__Mirror *m)
 
 const Skep__MirrorSide *mirror_former_side_on(const Skep__Mirror *m, const char *node_id)
 {
-    for (size_t i = 0; i < m->n_former_sides; i++) {
+    for (size_t i = m->n_former_sides; i-- > 0;) {
         if (strcmp(m->former_sides[i]->node_id, node_id) == 0)
             return m->former_sides[i];
     }

@@ -166,8 +166,19 @@ bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v)
 /* DRBD's own record of what the side lacks has gone to its successor. */
 bool mirrors_can_return(const struct store *s, const Skep__Mirror *m, const Skep__MirrorSide *side)
 {
-    return side->created && mirrors_prove(s, m) &&
+    return side->created && level_of_cluster(s) >= LEVEL_7 &&
+           mirrors_node_proves(store_node(s, m->active_node_id)) &&
            mirrors_node_proves(store_node(s, side->node_id));
+}
+
+/* Restored managers do not know whether the disk was deleted since their backup. */
+bool mirrors_can_take_over(const struct store *s, const Skep__Mirror *m,
+                           const Skep__MirrorSide *former)
+{
+    return former->whole && !m->in_doubt && m->generation == store_cluster(s)->generation &&
+           mirrors_can_return(s, m, former) && store_node(s, former->node_id) != NULL &&
+           former == mirror_former_side_on(m, former->node_id) &&
+           mirror_side_on(m, former->node_id) == NULL;
 }
 
 const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirror *m)
@@ -178,11 +189,10 @@ const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirr
         best = NULL;
     for (size_t i = m->n_former_sides; i-- > 0 && !mirror_side_is_current(best);) {
         const Skep__MirrorSide *side = m->former_sides[i];
-        const Skep__Node *node = store_node(s, side->node_id);
 
-        if (node != NULL && side->whole && mirrors_can_return(s, m, side) &&
-            mirror_side_on(m, side->node_id) == NULL &&
-            (best == NULL || (node_is_ready(node) && !node_is_ready(store_node(s, best->node_id)))))
+        if (mirrors_can_take_over(s, m, side) &&
+            (best == NULL || (node_is_ready(store_node(s, side->node_id)) &&
+                              !node_is_ready(store_node(s, best->node_id)))))
             best = side;
     }
     return best;

@@ -50,6 +50,9 @@ bool mirrors_is_stranded(const struct store *s, const Skep__Mirror *m);
 bool mirrors_keep_volume(const struct store *s, const Skep__Volume *v);
 /* Tells whether a former side still has its disk, and could become a side again. */
 bool mirrors_can_return(const struct store *s, const Skep__Mirror *m, const Skep__MirrorSide *side);
+/* Tells whether a failover could also take it. */
+bool mirrors_can_take_over(const struct store *s, const Skep__Mirror *m,
+                           const Skep__MirrorSide *former);
 /* Returns the whole copy on a node of the cluster that a failover would take, or NULL: the standby
  * side, or else a former one. */
 const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirror *m);

@@ -360,6 +360,10 @@ static void run_job(struct disks *d, struct disk_host *h, struct disk_job *j)
 
     if (j->status.state == STATE(RUNNING) && step->action == ACTION(FETCH) && !j->has_read)
         read_source(d, h, j);
+    /* A removal first takes the copy's name away, however long the rest takes. */
+    if (j->status.state == STATE(RUNNING) && step->action == ACTION(REMOVE_COPY) &&
+        !lacks_mirror(h, step))
+        remove_copy(d, h, j);
     if (j->status.state != STATE(RUNNING) ||
         (step->action == ACTION(PULL) && h->pulls == DISKS_PULLS_HANG) || j->ticks-- > 0)
         return;
@@ -382,8 +386,6 @@ static void run_job(struct disks *d, struct disk_host *h, struct disk_job *j)
         activate(d, h, j);
     else if (step->action == ACTION(SET_ASIDE))
         set_aside(d, h, j, step->copy_id);
-    else if (step->action == ACTION(REMOVE_COPY))
-        remove_copy(d, h, j);
     else if (step->action == ACTION(PULL))
         pull_image(d, h, j);
 }
@@ -411,8 +413,7 @@ static struct disk_job take_job(struct disks *d, struct disk_host *h, const Skep
     j.status.id = j.step->id;
     if (step->action != ACTION(SERVE))
         j.ticks = 2 + (uint32_t)prng_below(&d->dice, d->ticks_max);
-    /* A removal first takes the copy's name away, and a proof only reads a mark. */
-    if (step->action == ACTION(REMOVE_COPY) || is_proof(step))
+    if (is_proof(step)) /* it only reads a mark */
         j.ticks = MIN(j.ticks, 2u);
     return j;
 }
@@ -540,7 +541,7 @@ void disk_agent_tick(struct disks *d, struct disk_host *h)
         pull_steps(d, h);
     for (size_t i = 0; i < h->job_count; i++) {
         run_job(d, h, &h->jobs[i]);
-        if (h->agent->connected)
+        if (h->agent->connected && h->jobs[i].status.state != STATE(RUNNING))
             report_job(d, h, &h->jobs[i]);
     }
     if (!h->agent->connected)

@@ -241,8 +241,10 @@ static bool can_be_told(const struct drbd *d, const struct disk *k, const struct
     /* That would be the loss of a disk, and perhaps of the last one. */
     if (!old->image.whole && mirror_side_is_current(side))
         return false;
-    if (with_memory && old->stored->own->state == MIRROR_STATE(STALE) &&
-        old->stored->own->since == side->since)
+    /* One "that is resumed with its memory while its copy catches up, is found only by the next
+     * comparison". */
+    if (with_memory && side->state == MIRROR_STATE(STALE) &&
+        ((side->ticket != 0 && d->destroyed != NULL) || old->stored->own->since == side->since))
         return false;
     /* The caller's rules for its files know no excuse. */
     if (d->destroyed != NULL && mirror_side_is_current(side) &&

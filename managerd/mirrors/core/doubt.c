@@ -100,6 +100,7 @@ static void adopt(struct look *l, const Skep__MirrorAssignment *as)
         if (!same(known[i]->disk_id, as->own->disk_id) &&
             (as->peer == NULL || !same(known[i]->disk_id, as->peer->disk_id)))
             mirror_add_former(l->env, l->arena, m, known[i]);
+        known[i]->since = 0; /* nothing tells which writes it lacks */
     }
     m->active_node_id = m->sides[as->active ? 0 : 1]->node_id;
     m->next_node_id = m->wished_node_id = (char *)"";

@@ -77,12 +77,8 @@ static const Skep__MirrorSide *second_of(const struct store *s, const Skep__Mirr
     const Skep__MirrorSide *standby = mirror_standby_side(m), *best = mirrors_fallback(s, m);
 
     for (size_t i = 0; i < m->n_former_sides; i++) {
-        const Skep__MirrorSide *side = m->former_sides[i];
-
-        if (is_named(side, from) && side->whole &&
-            side == mirror_former_side_on(m, side->node_id) &&
-            mirror_side_on(m, side->node_id) == NULL && mirrors_can_return(s, m, side))
-            return side;
+        if (is_named(m->former_sides[i], from) && mirrors_can_take_over(s, m, m->former_sides[i]))
+            return m->former_sides[i];
     }
     return best == NULL || (standby != NULL && is_named(standby, from)) ? standby : best;
 }

@@ -69,13 +69,14 @@ static void want_proof(struct run *r, const Skep__Volume *v, const Skep__VolumeC
     steps_want(r->m->steps, v->holder->node_id, &step);
 }
 
-/* A removal that has begun goes on without a new proof. An agent that knows no marks can show no
- * more than its inventory. */
+/* Each attempt at the removal needs a new proof, and keeps it while the copy's host answers. An
+ * agent that knows no marks can show no more than its inventory. */
 static enum discard_proof proof_of(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
 {
     const struct step_result *result = steps_result(r->m->steps, proof_key_of(r, c));
 
-    if (copies_result(r, c)->started)
+    if (!steps_is_due(r->m->steps, key_of(r, c)) &&
+        node_is_ready(store_node(r->env->store, c->host->node_id)))
         return DISCARD_PROOF_GIVEN;
     if (!can_prove(r, v, c))
         return DISCARD_PROOF_AWAITED;
@@ -88,10 +89,11 @@ static enum discard_proof proof_of(struct run *r, const Skep__Volume *v, const S
 static bool may_destroy(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c,
                         Skep__VolumeStep *step)
 {
-    if (can_prove(r, v, c) && !copies_result(r, c)->started &&
+    if (can_prove(r, v, c) && steps_is_due(r->m->steps, key_of(r, c)) &&
         level_of_node(store_node(r->env->store, v->holder->node_id)) >= LEVEL_5 &&
         discard_judge_copy(r->env, v, c, DISCARD_PROOF_AWAITED, step) == DISCARD_WAIT)
         want_proof(r, v, c);
+    steps_hold(r->m->steps, key_of(r, c));
     return discard_judge_copy(r->env, v, c, proof_of(r, v, c), step) == DISCARD_DESTROY;
 }
 

@@ -105,7 +105,6 @@ static void start_attempt(struct steps *s, struct step *step, const char *node_i
     free(step->listed);
     step->listed = (Skep__VolumeStep *)message_clone(&listed.base);
     step->ended = step->result.done = step->result.failed = step->result.refused = false;
-    step->result.started = false;
     step->retry_ms = 0;
     (void)snprintf(step->node.s, sizeof(step->node.s), "%s", node_id);
     note_change(s, &step->node);
@@ -115,11 +114,9 @@ static void start_attempt(struct steps *s, struct step *step, const char *node_i
 static uint64_t next_attempt_ms(const struct steps *s, const struct step *step)
 {
     bool pull = step->listed->action == SKEP__VOLUME_STEP__ACTION__PULL;
-    bool proof = step->listed->action == SKEP__VOLUME_STEP__ACTION__MARK &&
-                 step->listed->expected->wanted_generation == 0;
 
     if (step->result.done)
-        return pull ? s->now_ms + STEP_PULL_AGAIN_MS : proof ? s->now_ms + STEP_PROOF_MS : 0;
+        return pull ? s->now_ms + STEP_PULL_AGAIN_MS : 0;
     return s->now_ms + backoff_ms(step->attempt - 1, STEP_RETRY_MS,
                                   pull ? STEP_PULL_RETRY_MS_MAX : STEP_RETRY_MS_MAX);
 }
@@ -141,6 +138,21 @@ void steps_want(struct steps *s, const char *node_id, const Skep__VolumeStep *li
         start_attempt(s, step, node_id, like);
 }
 
+bool steps_is_due(const struct steps *s, const char *key)
+{
+    const struct step *step = find(s, key, strlen(key));
+
+    return step == NULL || (step->retry_ms != 0 && step->retry_ms <= s->now_ms);
+}
+
+void steps_hold(struct steps *s, const char *key)
+{
+    struct step *step = find(s, key, strlen(key));
+
+    if (step != NULL && steps_is_due(s, key))
+        step->wanted = true;
+}
+
 uint64_t steps_end(struct steps *s)
 {
     uint64_t wake_ms = UINT64_MAX;
@@ -152,7 +164,7 @@ uint64_t steps_end(struct steps *s)
             note_change(s, &step->node);
             HASH_DEL(s->table, step);
             step_free(step);
-        } else if (step->retry_ms != 0) {
+        } else if (step->retry_ms > s->now_ms) {
             wake_ms = MIN(wake_ms, step->retry_ms);
         }
     }
@@ -209,7 +221,6 @@ bool steps_report(struct steps *s, const char *node_id, const Skep__VolumeStepSt
     r->generation = marked ? status->mark->generation : 0;
     r->done = status->state == SKEP__VOLUME_STEP_STATUS__STATE__DONE;
     step->ended = r->done || status->state == SKEP__VOLUME_STEP_STATUS__STATE__FAILED;
-    r->started = r->done || !step->ended;
     step->succeeded = step->ended ? r->done : step->succeeded;
     if (step->ended && !r->done) {
         r->failed = !status->retry || step->attempt >= STEP_ATTEMPTS;

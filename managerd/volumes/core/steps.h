@@ -14,12 +14,10 @@ enum {
     STEP_RETRY_MS_MAX = 30 * 1000,
     STEP_PULL_RETRY_MS_MAX = 600 * 1000, /* registries limit requests */
     STEP_PULL_AGAIN_MS = 3600 * 1000,    /* after a success: somebody may have removed the image */
-    STEP_PROOF_MS = 2000,                /* a MARK that only compares says nothing about later */
     STEP_ERROR_BYTES_MAX = 400,
 };
 
 struct step_result {
-    bool started; /* the agent has taken this attempt, which has not failed */
     bool done;
     bool failed;  /* another attempt is not expected to help */
     bool refused; /* all attempts are used up, and the cause does not pass by itself */
@@ -38,6 +36,10 @@ void steps_free(struct steps *s);
 void steps_begin(struct steps *s, uint64_t now_ms);
 /* Lists the step for the node, and repeats it after a failure. step->id is its key. */
 void steps_want(struct steps *s, const char *node_id, const Skep__VolumeStep *step);
+/* Tells whether steps_want() would begin an attempt. */
+bool steps_is_due(const struct steps *s, const char *key);
+/* Keeps a step that is due, with its count of attempts, and does not repeat it yet. */
+void steps_hold(struct steps *s, const char *key);
 /* Returns the time of the next repetition, or UINT64_MAX. */
 uint64_t steps_end(struct steps *s);
 /* Returns what is known of a step; nothing is set for one that is not listed. */

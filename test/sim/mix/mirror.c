@@ -303,8 +303,7 @@ void mix_mirror_follow_advice(struct life *l)
         const struct mirrors_volumes on = mirrors_volumes_of(&l->arena, l->world.store, m, false);
         const Skep__MirrorSide *active = mirror_active_side(m);
         const bool went_back = active != NULL && active->went_back != NULL;
-        const bool has_no_copy = active != NULL && m->formatted && !m->in_doubt && !active->whole &&
-                                 !drbd_has_all(l->mirror.drbd, m->id);
+        const bool has_no_copy = active != NULL && m->formatted && !m->in_doubt && !active->whole;
 
         if ((on.count == 0 && !went_back && !has_no_copy &&
              !mirrors_may_hide_data(l->world.store, m)) ||

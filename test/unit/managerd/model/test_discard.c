@@ -148,18 +148,29 @@ TEST(a_copy_that_a_failover_passes_over_no_longer_expires)
     ck_assert(!c.removing && c.spared_until == 0);
 }
 
+TEST(the_agent_keeps_a_copy_that_is_not_what_the_record_says)
+{
+    disks_folder(d, "n1", "data", copy_on("n1")->id)->content.identity = id_from_prng(&w->prng);
+    end_standby();
+    run_ms(60000);
+    ck_assert(volume_copy_exists(copy_on("n1")));
+    run_ms(300000); /* until the next inventory */
+    ck_assert_int_eq(copy_on("n1")->role, VOLUME_ROLE(SUPERSEDED));
+    pass_hours(48);
+    ck_assert(volume_copy_exists(copy_on("n1")));
+}
+
 TEST(spared_copies_give_way_oldest_first)
 {
     ck_assert_int_eq(disks_move(d, "data", "n2"), 0);
     run_ms(20000);
+    lose("n2");
     for (size_t i = 2; i-- > 0;) {
-        lose("n2");
         discard_on(nodes[i]);
         run_ms(5000);
-        if (i == 1)
-            end_standby();
-        switch_on("n2");
     }
+    end_standby();
+    switch_on("n2");
     ck_assert_int_lt(copy_on("n1")->spared_until, copy_on("n0")->spared_until);
     disks_describe(d, "n0", "disk_full=data");
     disks_describe(d, "n1", "disk_full=data");

@@ -118,3 +118,18 @@ TEST_LOOP(restored_managers_delete_one_that_their_backup_lacks, 0, 2)
     ck_assert_uint_eq(drbd_disk_count(d, 0), 0);
     ck_assert_uint_eq(mirror()->n_former_sides, 0);
 }
+
+TEST(restored_managers_offer_none_that_may_have_been_deleted)
+{
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    drbd_set_link(d, 2, true);
+    run_ms(20000);
+    power(0, false);
+    power(2, false);
+    run_ms(30000);
+    restore(backup);
+    run_ms(30000);
+    refused(fail_over(""), "no host that is ready has a whole copy");
+    ck_assert_int_lt(fail_over("n1"), 0);
+}
