@@ -85,24 +85,25 @@ static enum discard_proof proof_of(struct run *r, const Skep__Volume *v, const S
     return result->failed ? DISCARD_PROOF_FAILED : DISCARD_PROOF_AWAITED;
 }
 
+static enum discard_verdict verdict_of(struct run *r, const Skep__Volume *v,
+                                       const Skep__VolumeCopy *c, bool without_proof)
+{
+    Skep__VolumeStep unsent = SKEP__VOLUME_STEP__INIT;
+
+    return discard_judge_copy(r->env, v, c,
+                              without_proof ? DISCARD_PROOF_AWAITED : proof_of(r, v, c), &unsent);
+}
+
 /* Asks the holder for the proof, if the verdict depends on it, and tells whether c may go. */
 static bool may_destroy(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c,
                         Skep__VolumeStep *step)
 {
     if (can_prove(r, v, c) && steps_is_due(r->m->steps, key_of(r, c)) &&
         level_of_node(store_node(r->env->store, v->holder->node_id)) >= LEVEL_5 &&
-        discard_judge_copy(r->env, v, c, DISCARD_PROOF_AWAITED, step) == DISCARD_WAIT)
+        verdict_of(r, v, c, true) == DISCARD_WAIT)
         want_proof(r, v, c);
     steps_hold(r->m->steps, key_of(r, c));
     return discard_judge_copy(r->env, v, c, proof_of(r, v, c), step) == DISCARD_DESTROY;
-}
-
-static bool may_go_unproven(const struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)
-{
-    Skep__VolumeStep unsent = SKEP__VOLUME_STEP__INIT;
-
-    return c->removing &&
-           discard_judge_copy(r->env, v, c, DISCARD_PROOF_AWAITED, &unsent) == DISCARD_DESTROY;
 }
 
 /* ---- steps ---- */
@@ -122,7 +123,7 @@ void copies_want_steps(struct run *r, const Skep__Volume *v)
         step.volume = (char *)volume_name(v);
         step.copy_id = c->id;
         step.copy_mirror_id = c->mirror_id;
-        if (c->in_engine && may_go_unproven(r, v, c))
+        if (c->in_engine && c->removing && verdict_of(r, v, c, true) == DISCARD_DESTROY)
             step.aside_id = c->id; /* a host without room to set it aside deletes it */
         former.identity = c->identity;
         former.generation = c->generation;
@@ -235,7 +236,6 @@ static enum change change_of(struct run *r, const Skep__Volume *v, const Skep__V
 {
     const struct store *s = r->env->store;
     const struct step_result *result = c->in_engine || c->removing ? copies_result(r, c) : NULL;
-    Skep__VolumeStep unsent = SKEP__VOLUME_STEP__INIT;
 
     /* Restored managers can have a copy on a mirror that was deleted after their backup. */
     if ((c->mirror_id[0] != '\0' && mirrors_get(s, c->mirror_id) == NULL) ||
@@ -245,11 +245,11 @@ static enum change change_of(struct run *r, const Skep__Volume *v, const Skep__V
     /* What the agent refuses to set aside is other data, and stays a volume of its own. */
     if (c->in_engine && (result->done || result->refused || is_claimed_there(r, v, c)))
         return CHANGE_ASIDE;
+    if (c->removing && verdict_of(r, v, c, c->in_engine) == DISCARD_SPARE)
+        return CHANGE_SPARED;
     /* What it refuses to delete is not what the record says, which its next inventory corrects. */
-    if (c->removing && !c->in_engine &&
-        (discard_judge_copy(r->env, v, c, proof_of(r, v, c), &unsent) == DISCARD_SPARE ||
-         (result->refused && !c->named && c->role != VOLUME_ROLE(INCOMING) &&
-          level_of_cluster(s) >= LEVEL_8)))
+    if (c->removing && result->refused && !c->named && c->role != VOLUME_ROLE(INCOMING) &&
+        level_of_cluster(s) >= LEVEL_8)
         return CHANGE_SPARED;
     if (is_idle(r, v, c) && has_come(r, c->kept_until))
         return CHANGE_DELETED;

@@ -309,7 +309,7 @@ static void avoid_held(struct planner *p, const struct want *w)
             const Skep__VolumeCopy *c = v->copies[k];
 
             /* What the volume has left on a mirror is not in the way of its tasks. */
-            const bool is_left = c->mirror_id[0] != '\0' && c->removing &&
+            const bool is_left = c->mirror_id[0] != '\0' && (c->removing || c->spared_until != 0) &&
                                  strcmp(c->mirror_id, v->mirror_id) != 0 &&
                                  strcmp(c->host->node_id, v->holder->node_id) == 0;
 
