@@ -156,14 +156,6 @@ enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *act
     return m->obstacle[0] == '\0' ? MIRROR_SAFE : m->pulling ? MIRROR_PULLING : MIRROR_NO_FAILOVER;
 }
 
-bool mirror_is_only_drained(const Skep__Mirror *m, const Skep__Node *active,
-                            const Skep__Node *standby)
-{
-    return mirror_safety_of(m, active, standby) == MIRROR_ONE_COPY && node_is_drained(standby) &&
-           trouble_of(mirror_active_side(m), active) == NULL &&
-           mirror_side_can_serve(mirror_standby_side(m), standby);
-}
-
 const char *mirror_safety_str(enum mirror_safety safety)
 {
     static const char *const words[] = { "two copies",  "creating", "syncing",    "one copy",

@@ -69,9 +69,6 @@ enum mirror_safety {
 /* The nodes are those of the two sides. NULL: there is no such side, or its node was removed. */
 enum mirror_safety mirror_safety_of(const Skep__Mirror *m, const Skep__Node *active,
                                     const Skep__Node *standby);
-/* Tells whether MIRROR_ONE_COPY only means that the tasks may not run on the second host. */
-bool mirror_is_only_drained(const Skep__Mirror *m, const Skep__Node *active,
-                            const Skep__Node *standby);
 /* Returns a word or two for a table, such as "one copy". */
 const char *mirror_safety_str(enum mirror_safety safety);
 /* Returns the cause as a clause, such as "node b is down". */

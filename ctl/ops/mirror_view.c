@@ -103,15 +103,12 @@ struct mirror_state mirror_view_state(struct arena *a, const Skep__Mirror *m,
 const char *mirror_view_sentence(struct arena *a, const Skep__Mirror *m,
                                  const struct objects *nodes)
 {
-    const struct data_facts d = mirror_view_facts(m, nodes);
-    const struct mirror_state s = mirror_view_state_of(a, &d);
-    const bool drained = mirror_is_only_drained(m, d.active, d.second);
+    const struct mirror_state s = mirror_view_state(a, m, nodes);
     const char *verdict = s.safety == MIRROR_SAFE          ? "would survive the loss of a host"
                           : s.safety == MIRROR_CREATING    ? "is not ready yet"
                           : s.safety == MIRROR_UNAVAILABLE ? "is not available"
                           : s.safety == MIRROR_PULLING     ? "cannot fail over yet"
                           : s.safety == MIRROR_NO_FAILOVER ? "could not fail over"
-                          : drained                        ? "could not fail over at once"
                                                            : "has only one copy";
 
     return arena_printf(a, "mirror %s %s: %s",

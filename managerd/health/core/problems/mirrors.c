@@ -203,11 +203,8 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
                                           : "");
         break;
     case MIRROR_ONE_COPY:
-        scan_report(s, PROBLEM_MIRROR_ONE_COPY,
-                    mirror_is_only_drained(m, d.active, d.second)
-                        ? "has two copies, but its tasks could not fail over at once"
-                        : "would not survive the loss of a host",
-                    "%s. %s", cause, advice_if_alone(s, &d));
+        scan_report(s, PROBLEM_MIRROR_ONE_COPY, "would not survive the loss of a host", "%s. %s",
+                    cause, advice_if_alone(s, &d));
         break;
     case MIRROR_UNAVAILABLE:
         scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s%s. %s", cause,

@@ -300,7 +300,6 @@ static const struct {
     { { .mirror = "sides[0].went_back.count=1 sides[0].stamp.written_at=1h "
                   "sides[1].went_back.count=1 sides[1].stamp.written_at=1h" },
       "naming the copy that was written last" },
-    { { .mirror = "", .node = "spec.availability=AVAILABILITY_DRAIN" }, "has two copies, but" },
     { { .mirror = "sides[0].went_back.count=1 sides[1].state=STALE sides[1].whole=false" },
       "Every copy has gone back" },
     { { .mirror = "sides[1].node_id=gone" }, "m2 was removed. It gets a second copy when" },
