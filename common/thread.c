@@ -7,7 +7,7 @@ int thread_start(void *(*run)(void *), void *ctx, pthread_t *ret_thread, struct 
 {
     /* A fault whose signal is blocked would end the process before the log reports it. From
      * glibc 2.41 on, so would abort(). */
-    static const int faults[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, THREAD_STACK_SIGNAL };
+    static const int faults[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT };
     sigset_t blocked, before;
     pthread_t detached;
 

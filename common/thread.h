@@ -3,12 +3,8 @@
 #define SKEP_COMMON_THREAD_H
 
 #include <pthread.h>
-#include <signal.h>
 
 #include "common/err.h"
-
-/* Asks a thread for its stack when the process is aborted. Until then it is ignored. */
-#define THREAD_STACK_SIGNAL SIGURG
 
 /* The thread is detached if ret_thread is NULL. Fails with -ERR_BUSY when resources are short. */
 int thread_start(void *(*run)(void *), void *ctx, pthread_t *ret_thread, struct err *e) MUST_CHECK;

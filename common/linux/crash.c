@@ -1,14 +1,10 @@
 /* Nothing in a signal handler here allocates memory, because a hanging thread may hold its lock. */
 #include "common/linux/crash.h"
 
-#include <dirent.h>
 #include <execinfo.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -17,99 +13,48 @@
 #include "common/log.h"
 #include "common/thread.h"
 
-enum { LOOP_WAIT_MS = 2000, THREAD_WAIT_MS = 200, PAUSE_MS = 5 };
-
-static atomic_int printed_by; /* the last thread that has printed its stack on request */
+enum { LOOP_WAIT_S = 2 };
 
 static void print(const char *text)
 {
     (void)!fd_write_all(STDERR_FILENO, text, strlen(text));
 }
 
-static void print_stack(void)
+static void print_file(const char *path)
 {
-    void *frames[64];
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    char text[256] = "";
 
-    backtrace_symbols_fd(frames, backtrace(frames, ARRAY_LEN(frames)), STDERR_FILENO);
-}
-
-/* Does not return, because the interrupted code may not expect EINTR. */
-static void on_stack_request(int number)
-{
-    (void)number;
-    print_stack();
-    printed_by = gettid();
-    for (;;)
-        (void)pause();
-}
-
-/* Prints what the kernel knows of a thread, which needs no help from that thread. */
-static void print_state(pid_t thread)
-{
-    static const char *const files[] = { "comm", "wchan", "syscall" };
-    char text[256];
-
-    (void)snprintf(text, sizeof(text), "thread %d%s:", thread,
-                   thread == getpid() ? " (event loop)" : "");
+    (void)!read(fd, text, sizeof(text) - 1);
     print(text);
-    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        (void)snprintf(text, sizeof(text), "/proc/self/task/%d/%s", thread, files[i]);
-        CLEANUP_CLOSE int fd = open(text, O_RDONLY | O_CLOEXEC);
-        int size = snprintf(text, sizeof(text), " %s=", files[i]);
-        ssize_t got = read(fd, text + size, sizeof(text) - (size_t)size - 1);
-
-        text[size + MAX(got, (ssize_t)0)] = '\0';
-        text[strcspn(text, "\n")] = '\0';
-        print(text);
-    }
-    print("\n");
 }
 
-static void print_thread(pid_t thread, int wait_ms)
+/* Returns only if the loop does not end the process with its own report. What the kernel knows of
+ * the loop needs no help from it. */
+static void pass_abort_to_loop(void)
 {
-    print_state(thread);
-    if (thread == gettid()) {
-        print_stack();
-        return;
-    }
-    if (tgkill(getpid(), thread, THREAD_STACK_SIGNAL) < 0)
-        return;
-    for (; printed_by != thread && wait_ms > 0; wait_ms -= PAUSE_MS)
-        (void)poll(NULL, 0, PAUSE_MS);
-    if (printed_by != thread)
-        print("no stack: the thread takes no signal, as when it waits for a file system\n");
-}
-
-/* The other threads show who holds what the loop waits for. */
-static void print_threads(void)
-{
-    const struct sigaction request = { .sa_handler = on_stack_request };
-    CLEANUP_CLOSE int fd = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct dirent64 entries[4];
-
-    (void)sigaction(THREAD_STACK_SIGNAL, &request, NULL);
-    print_thread(getpid(), LOOP_WAIT_MS);
-    for (ssize_t size; (size = getdents64(fd, entries, sizeof(entries))) > 0;) {
-        for (const char *at = (char *)entries; at < (char *)entries + size;) {
-            const struct dirent64 *entry = (const void *)at;
-            pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10);
-
-            if (thread > 0 && thread != getpid())
-                print_thread(thread, THREAD_WAIT_MS);
-            at += entry->d_reclen;
-        }
-    }
+    (void)tgkill(getpid(), getpid(), SIGABRT);
+    (void)sleep(LOOP_WAIT_S);
+    print("the event loop takes no signal, as when it waits for a file system: wchan=");
+    print_file("/proc/self/wchan");
+    print(" syscall=");
+    print_file("/proc/self/syscall");
 }
 
 static void on_crash(int number, siginfo_t *info, void *context)
 {
+    /* SI_TKILL comes from abort(), whose own thread is the one of interest. */
+    const bool for_loop = number == SIGABRT && info->si_code != SI_TKILL && gettid() != getpid();
+    void *frames[64];
+
     (void)context;
+    if (for_loop)
+        pass_abort_to_loop();
+    (void)signal(number, SIG_DFL);
     print("last log lines and stack:\n");
     log_dump_ring(STDERR_FILENO);
-    if (number == SIGABRT && info->si_code != SI_TKILL) /* not from abort() */
-        print_threads();
-    else
-        print_stack();
+    if (!for_loop)
+        backtrace_symbols_fd(frames, backtrace(frames, ARRAY_LEN(frames)), STDERR_FILENO);
     (void)raise(number); /* once more, for good */
 }
 
@@ -136,7 +81,7 @@ void crash_report_enable(void)
 {
     static const int numbers[] = { SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL };
     const struct sigaction action = { .sa_sigaction = on_crash,
-                                      .sa_flags = SA_SIGINFO | SA_RESETHAND | SA_NODEFER };
+                                      .sa_flags = SA_SIGINFO | SA_NODEFER };
     struct sigaction old;
     void *frame;
 

@@ -1,6 +1,5 @@
 #include "common/linux/crash.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
@@ -8,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,6 +15,8 @@
 #include "common/log.h"
 #include "common/thread.h"
 #include "test/lib/unit.h"
+
+#define MAIN_THREAD "(__libc_start_main+"
 
 static struct buf report = { .size_max = 1 << 20 };
 
@@ -63,60 +63,31 @@ static const char *report_of(void (*loop)(void), long system_call)
     return buf_str(&report);
 }
 
-/* Cuts the report after the loop's part, and returns that. */
-static const char *part_of_loop(void)
-{
-    char *start = strstr((char *)report.data, " (event loop): ");
-
-    ck_assert_msg(start != NULL, "%s", buf_str(&report));
-    char *end = strstr(start, "\nthread ");
-
-    ck_assert_msg(end != NULL, "%s", start);
-    *end = '\0';
-    return start;
-}
-
-static void *sleep_for_ever(void *ctx)
-{
-    (void)prctl(PR_SET_NAME, "sleeper");
-    (void)pthread_barrier_wait(ctx);
-    for (;;)
-        (void)sleep(1000);
-    return NULL;
-}
-
 static void hang(void)
 {
-    pthread_barrier_t named;
-
-    (void)pthread_barrier_init(&named, NULL, 2);
-    if (thread_start(sleep_for_ever, &named, NULL, NULL) < 0)
-        return;
-    (void)pthread_barrier_wait(&named);
     (void)syscall(SYS_ppoll, NULL, 0, NULL, NULL, 0);
 }
 
-static void hang_with_abort_blocked(void)
+static void *take_abort_from_outside(void *ctx)
 {
-    sigset_t set;
+    siginfo_t info = { .si_signo = SIGABRT, .si_code = SI_USER };
 
-    (void)sigemptyset(&set);
-    (void)sigaddset(&set, SIGABRT);
-    (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
-    hang();
+    while (system_call_of(getpid()) != SYS_ppoll)
+        (void)sched_yield();
+    (void)syscall(SYS_rt_tgsigqueueinfo, getpid(), gettid(), SIGABRT, &info);
+    return ctx;
 }
 
-TEST(an_abort_shows_the_loop_and_the_others_whichever_thread_takes_it)
+static void hang_while_another_thread_is_aborted(void)
 {
-    void (*const loops[])(void) = { hang, hang_with_abort_blocked };
+    if (thread_start(take_abort_from_outside, NULL, NULL, NULL) == 0)
+        hang();
+}
 
-    for (size_t i = 0; i < ARRAY_LEN(loops); i++) {
-        ck_assert_ptr_nonnull(strstr(report_of(loops[i], SYS_ppoll), "comm=sleeper"));
-        const char *loop = part_of_loop();
-
-        ck_assert_msg(strstr(loop, "(syscall+") != NULL, "%s", loop);
-        ck_assert_ptr_nonnull(strstr(loop, program_invocation_name));
-    }
+TEST(an_abort_shows_the_loop_whichever_thread_takes_it)
+{
+    ck_assert_ptr_nonnull(strstr(report_of(hang, SYS_ppoll), MAIN_THREAD));
+    ck_assert_ptr_nonnull(strstr(report_of(hang_while_another_thread_is_aborted, -1), MAIN_THREAD));
 }
 
 static int outlast_parent(void *ctx)
@@ -141,11 +112,10 @@ static void hang_in_the_kernel(void)
 TEST(an_abort_shows_the_system_call_of_a_loop_that_takes_no_signal)
 {
     CLEANUP_FREE char *call = xasprintf(" syscall=%d ", SYS_clone);
+    const char *text = report_of(hang_in_the_kernel, SYS_clone);
 
-    (void)report_of(hang_in_the_kernel, SYS_clone);
-    const char *loop = part_of_loop();
-
-    ck_assert_msg(strstr(loop, call) != NULL && strstr(loop, "no stack") != NULL, "%s", loop);
+    ck_assert_msg(strstr(text, call) != NULL && strstr(text, "takes no signal") != NULL, "%s",
+                  text);
 }
 
 static void *call_abort(void *ctx)
@@ -167,5 +137,5 @@ TEST(a_failed_assertion_shows_only_its_own_thread)
     const char *text = report_of(fail_on_another_thread, -1);
 
     ck_assert_ptr_nonnull(strstr(text, "(abort+"));
-    ck_assert_ptr_null(strstr(text, "event loop"));
+    ck_assert_ptr_null(strstr(text, MAIN_THREAD));
 }
