@@ -60,7 +60,14 @@ static void tell_of_side(struct context *c, const Skep__Mirror *m, const Skep__M
         fact = arena_printf(
             c->arena, "The copy of mirror %s on %s %s, and lacks acknowledged writes",
             m->spec->annotations->name, side->hostname, mirror_side_setback(c->arena, side));
-    if (side->whole && (!current || MIRROR_IS(m, IN_DOUBT) || side->went_back != NULL))
+    if (current && !MIRROR_IS(m, IN_DOUBT) && side->went_back == NULL)
+        return;
+    if (!side->whole)
+        tell(c,
+             arena_printf(c->arena, "The disk of mirror %s on %s is not whole",
+                          m->spec->annotations->name, side->hostname),
+             0, "A failover cannot use it");
+    else
         tell(c, fact, current || side->went_back != NULL ? 0 : side->since,
              "A failover to it loses them for good, in all volumes of the mirror");
 }
@@ -114,7 +121,8 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
         if ((strcmp(side->hostname, from) == 0 || strcmp(side->node_id, from) == 0) &&
             (side != mirror_active_side(m) || MIRROR_IS(m, IN_DOUBT) || side->went_back != NULL)) {
             tell_of_side(c, m, side);
-            return;
+            if (i < m->n_sides) /* the leader may pass a former side over for a copy */
+                return;
         }
     }
     const Skep__MirrorSide *other =
@@ -130,21 +138,6 @@ void lost_writes_of_failover(struct context *c, const char *ref, const char *fro
          node_get(c, v->holder->node_id, &holder, &e) < 0) &&
         tell_of_copies(c, v, from) < v->backed_up_at && from[0] == '\0' && m == NULL)
         lost_writes_of_volume(c, v, "That backup may have later writes; see 'ctl backup --help'");
-}
-
-/* Says what the mirror has left besides its active side. */
-static void tell_of_fallback(struct context *c, const struct what_if *w, const Skep__Mirror *m)
-{
-    const Skep__MirrorSide *side = mirror_view_fallback(m, &w->view.nodes, &w->loss);
-    const Skep__MirrorSide *active = mirror_active_side(m);
-
-    if (side != NULL)
-        tell_of_side(c, m, side);
-    else if (active != NULL)
-        tell(c,
-             arena_printf(c->arena, "No host but %s will have a whole copy of mirror %s",
-                          active->hostname, m->spec->annotations->name),
-             0, "Without that host's disk, a failover cannot go on with the mirror");
 }
 
 void lost_writes_of_node(struct context *c, const char *ref, bool force)
@@ -198,8 +191,8 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
         lost_writes_of_volume(c, v, gone);
         if (d.mirror == NULL)
             (void)tell_of_copies(c, v, "");
-        else
-            tell_of_fallback(c, &w, d.mirror);
+        else if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
+            tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
     }
 }
 

@@ -58,20 +58,6 @@ struct data_facts mirror_view_facts(const Skep__Mirror *m, const struct objects 
                                     second != NULL ? objects_node(nodes, second->node_id) : NULL };
 }
 
-const Skep__MirrorSide *mirror_view_fallback(const Skep__Mirror *m, const struct objects *nodes,
-                                             const struct data_loss *loss)
-{
-    for (size_t i = m->n_former_sides + 1; i-- > 0;) {
-        const Skep__MirrorSide *side =
-            i == m->n_former_sides ? mirror_standby_side(m) : m->former_sides[i];
-
-        if (side != NULL && side->whole && objects_node(nodes, side->node_id) != NULL &&
-            !data_is_lost(loss, side->node_id))
-            return side;
-    }
-    return NULL;
-}
-
 struct mirror_state mirror_view_state_of(struct arena *a, const struct data_facts *d)
 {
     const Skep__Mirror *m = d->mirror;
@@ -128,7 +114,6 @@ static json_t *side_json(const Skep__Mirror *m, const Skep__MirrorSide *side)
     json_set_string(o, "State", state);
     (void)json_object_set_new(o, "Active", json_boolean(side == mirror_active_side(m)));
     (void)json_object_set_new(o, "Whole", json_boolean(side->whole));
-    json_set_time(o, "Since", side->since);
     json_set_string(o, "Error", side->error);
     return o;
 }
@@ -174,11 +159,6 @@ json_t *mirror_view_json(const struct data_facts *d)
     for (size_t i = 0; i < m->n_sides; i++)
         (void)json_array_append_new(sides, side_json(m, m->sides[i]));
     (void)json_object_set_new(o, "Sides", sides);
-    if (m->n_former_sides > 0)
-        (void)json_object_set_new(o, "FormerSides", json_array());
-    for (size_t i = 0; i < m->n_former_sides; i++)
-        (void)json_array_append_new(json_object_get(o, "FormerSides"),
-                                    side_json(m, m->former_sides[i]));
     if (m->comparing != NULL)
         (void)json_object_set_new(o, "Comparison", comparison_json(m->comparing, "UpdatedAt"));
     if (m->compared != NULL)

@@ -17,11 +17,6 @@ const Skep__Mirror *mirror_view_asked(const struct objects *mirrors, const Skep_
 /* Gathers the facts for the verdict on a mirror, which may be NULL. */
 struct data_facts mirror_view_facts(const Skep__Mirror *m, const struct objects *nodes);
 
-/* Returns the whole side besides the active one that a failover would take after the loss, or NULL.
- */
-const Skep__MirrorSide *mirror_view_fallback(const Skep__Mirror *m, const struct objects *nodes,
-                                             const struct data_loss *loss);
-
 struct mirror_state {
     enum mirror_safety safety;
     bool advances;     /* a copy is under way; copies that differ may wait for an operator */

@@ -190,7 +190,6 @@ static json_t *copy_json(const Skep__VolumeCopy *copy)
     }
     json_set_time(o, "TakenAt", copy->taken_at);
     json_set_time(o, "KeptUntil", copy->kept_until);
-    json_set_time(o, "SparedUntil", copy->spared_until);
     set_size(o, copy->size_bytes);
     json_set_string(o, "Identity", copy->identity);
     json_set_integer(o, "Generation", (int64_t)copy->generation);

@@ -7,7 +7,6 @@
 #include "common/text.h"
 #include "ctl/ops/image_loss.h"
 #include "ctl/ops/lost_files.h"
-#include "ctl/ops/mirror_view.h"
 #include "ctl/ops/plan_report.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/task.h"
@@ -156,17 +155,11 @@ static json_t *mirror_json(struct arena *a, const struct what_if *w, const struc
         fate = data_fate_of(&own, &w->loss) == fate ? fate : IF_LOST_WAITS;
     }
     bool hindered = left == mirror_standby_side(d->mirror) && d->mirror->obstacle[0] != '\0';
-    const Skep__MirrorSide *older = mirror_view_fallback(d->mirror, &w->view.nodes, &w->loss);
-    json_t *former = NULL;
 
-    if (left == NULL && older != NULL && older != mirror_standby_side(d->mirror)) {
-        former = moment_json(older->since, w->loss.planned->now);
-        (void)json_object_set_new(former, "Node", text_json(a, older->hostname));
-    }
-    return json_pack("{sosssoso*so*}", "Name", text_json(a, d->mirror->spec->annotations->name),
+    return json_pack("{sosssoso*}", "Name", text_json(a, d->mirror->spec->annotations->name),
                      "Outcome", fates[fate], "Node",
                      text_json(a, left != NULL ? left->hostname : ""), "Obstacle",
-                     hindered ? text_json(a, d->mirror->obstacle) : NULL, "FormerCopy", former);
+                     hindered ? text_json(a, d->mirror->obstacle) : NULL);
 }
 
 enum data_fate what_if_folders(struct arena *a, const struct what_if *w, const Skep__Service *s,

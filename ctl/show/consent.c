@@ -39,61 +39,49 @@ int consent_to_plan(struct ctl *c, const Skep__PlanResponse *plan, struct err *e
     return rc;
 }
 
-static bool may_rehearse(struct ctl *c, Skep__Kind concerned)
-{
-    struct objects all = { 0 };
-
-    return !client_is_dry(c->client) &&
-           object_list(ctl_context(c), concerned, NULL, &all, NULL) == 0 && all.count > 0;
-}
-
-/* Fails only if it was interrupted, because the real writes report all other errors. */
-static int rehearse(struct ctl *c, consent_writes_fn *writes, const void *ctx, struct dry_run *run,
-                    struct err *e)
+int consent_rehearse(struct ctl *c, int (*writes)(struct ctl *c, const void *ctx), const void *ctx,
+                     struct err *e)
 {
     FILE *out = c->out, *err = c->err;
+    struct objects projects = { 0 };
+    struct dry_run run;
 
+    if (c->consent.given || client_is_dry(c->client) ||
+        object_list(ctl_context(c), SKEP__KIND__KIND_PROJECT, NULL, &projects, NULL) < 0 ||
+        projects.count == 0)
+        return 0;
+    dry_run_begin(&run, ctl_context(c));
+    run.results_only = true;
     c->out = c->err = ctl_discard();
     (void)writes(c, ctx);
     (void)fclose(c->out);
     c->out = out;
     c->err = err;
     (void)ctl_context(c); /* a caller's context must not keep the closed stream */
-    int rc = dry_run_ask(run, e);
+    int rc = dry_run_ask(&run, e);
 
-    dry_run_end(run);
-    return rc == -ERR_CANCELED ? rc : 0;
+    dry_run_end(&run);
+    /* The real writes report all other errors. */
+    return rc == -ERR_CANCELED ? rc : consent_to_plan(c, run.plan, e);
 }
 
-int consent_rehearse(struct ctl *c, consent_writes_fn *writes, const void *ctx, struct err *e)
+int consent_tell_of_mirrors(struct ctl *c, int (*write)(struct ctl *c, const void *ctx),
+                            const void *ctx, struct err *e)
 {
+    struct objects mirrors = { 0 };
     struct dry_run run;
 
-    if (c->consent.given || !may_rehearse(c, SKEP__KIND__KIND_PROJECT))
+    if (c->err_terminal == NULL || client_is_dry(c->client))
         return 0;
     dry_run_begin(&run, ctl_context(c));
-    run.results_only = true;
-    int rc = rehearse(c, writes, ctx, &run, e);
+    int rc = object_list(ctl_context(c), SKEP__KIND__KIND_MIRROR, NULL, &mirrors, e);
 
-    return rc < 0 ? rc : consent_to_plan(c, run.plan, e);
-}
-
-int consent_to_one_copy(struct ctl *c, consent_writes_fn *writes, const void *ctx, struct err *e)
-{
-    struct dry_run run;
-
-    if (c->err_terminal == NULL || !may_rehearse(c, SKEP__KIND__KIND_MIRROR))
-        return 0;
-    dry_run_begin(&run, ctl_context(c));
-    int rc = rehearse(c, writes, ctx, &run, e);
-
-    if (rc < 0 || run.plan == NULL)
-        return rc;
-    if (run.plan->weakens_protected && c->consent.ask != NULL && isatty(STDIN_FILENO))
-        return consent_ask(c, run.plan->mirror_warnings, run.plan->n_mirror_warnings, e);
-    for (size_t i = 0; i < run.plan->n_mirror_warnings; i++)
+    if (rc == 0 && mirrors.count > 0 && (rc = write(c, ctx)) == 0)
+        rc = dry_run_ask(&run, e);
+    dry_run_end(&run);
+    for (size_t i = 0; run.plan != NULL && i < run.plan->n_mirror_warnings; i++)
         (void)fprintf(c->err, "%s\n", terminal_line(&c->arena, run.plan->mirror_warnings[i]));
-    return 0;
+    return rc == -ERR_CANCELED ? rc : 0;
 }
 
 static int write_each(struct ctl *c, const void *one)

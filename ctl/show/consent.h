@@ -12,14 +12,13 @@ void consent_init(struct ctl *c);
 int consent_ask(struct ctl *c, char *const *harms, size_t count, struct err *e) MUST_CHECK;
 /* Does so for a plan, which may be NULL, unless the command has its yes already. */
 int consent_to_plan(struct ctl *c, const Skep__PlanResponse *plan, struct err *e) MUST_CHECK;
-typedef int consent_writes_fn(struct ctl *c, const void *ctx);
 /* Makes a command's writes in a silent dry run, to ask once and before the first of them. */
-int consent_rehearse(struct ctl *c, consent_writes_fn *writes, const void *ctx,
+int consent_rehearse(struct ctl *c, int (*writes)(struct ctl *c, const void *ctx), const void *ctx,
                      struct err *e) MUST_CHECK;
-/* Says at a terminal which mirrors the writes would leave with one current copy. For a protected
- * project, a command that has the option --yes asks, provided that somebody can answer. */
-int consent_to_one_copy(struct ctl *c, consent_writes_fn *writes, const void *ctx,
-                        struct err *e) MUST_CHECK;
+/* Says at a terminal which mirrors a silent write would leave with one current copy. Fails only if
+ * it was interrupted, because the real write reports all other errors. */
+int consent_tell_of_mirrors(struct ctl *c, int (*write)(struct ctl *c, const void *ctx),
+                            const void *ctx, struct err *e) MUST_CHECK;
 /* Is ctl_each() after such a rehearsal. */
 int consent_each(struct ctl *c, ctl_one_fn *one);
 

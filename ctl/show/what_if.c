@@ -253,7 +253,6 @@ static void print_containers(struct printer *p, const json_t *list)
 static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
 {
     const char *outcome = json_member_text(m, "Outcome"), *node = json_member_text(m, "Node");
-    const json_t *former = json_object_get(m, "FormerCopy");
 
     (void)fprintf(p->out, "  %s ", json_member_text(m, "Name"));
     if (node[0] == '\0')
@@ -269,11 +268,6 @@ static void print_mirror(struct printer *p, const json_t *m, bool has_leader)
                       strcmp(outcome, "stay") == 0 ? "stay on" : "fail over to", node);
     if (json_member_text(m, "Obstacle")[0] != '\0')
         (void)fprintf(p->out, "    %s\n", json_member_text(m, "Obstacle"));
-    if (former != NULL)
-        (void)fprintf(p->out,
-                      "    %s keeps a former copy with the writes until %s, which `ctl volume "
-                      "failover` could use\n",
-                      json_member_text(former, "Node"), ago(p, former));
 }
 
 static void print_mirrors(struct printer *p, const json_t *report)

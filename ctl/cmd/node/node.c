@@ -302,13 +302,12 @@ static int write_update(struct ctl *c, const void *ref)
 static int node_update(struct ctl *c)
 {
     struct err e = { 0 };
-    int rc;
+    int rc = 0;
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    rc = flags_given(c->flags, "availability") && !activates(c)
-             ? consent_to_one_copy(c, write_update, flags_arg(c->flags, 0), &e)
-             : 0;
+    if (strcasecmp(flags_string(c->flags, "availability"), "drain") == 0)
+        rc = consent_tell_of_mirrors(c, write_update, flags_arg(c->flags, 0), &e);
     if (rc == 0)
         rc = node_change(c, flags_arg(c->flags, 0), change_as_flags, NULL, &e);
     if (rc == 0 && flags_given(c->flags, "keep-machine"))

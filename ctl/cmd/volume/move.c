@@ -244,7 +244,7 @@ static int volume_move(struct ctl *c)
         body.node = arena_strdup(&c->arena, flags_arg(c->flags, 1));
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    int rc = body.cancel ? 0 : consent_to_one_copy(c, write_move, &body.base, &e);
+    int rc = body.cancel ? 0 : consent_tell_of_mirrors(c, write_move, &body.base, &e);
 
     if (rc == 0)
         rc = context_send(ctl_context(c), METHOD(VOLUME_MOVE), &body.base, &answer, &e);
@@ -297,7 +297,6 @@ const struct cmd command_volume_move = {
             FLAG_MOVE_DETACH,
             FLAG_DRY_RUN,
             FLAG_DRY_RUN_FORMAT,
-            FLAG_MOVE_QUIET,
-            BOOL("yes", 'y', "Do not ask before a protected project's mirror is left with one current copy")),
+            FLAG_MOVE_QUIET),
 };
 /* clang-format on */

@@ -9,7 +9,6 @@
 #include "common/model/pull_policy.h"
 #include "common/model/reason.h"
 #include "managerd/model/mirrors.h"
-#include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
 #include "managerd/plans/core/slots.h"
 
@@ -36,7 +35,8 @@ struct outcome {
     struct map sent;             /* ids of the volumes and mirrors that a change moves */
     struct map started, vacated; /* slots, by whether a task has first started or stopped there */
     Skep__PlanVolumeMove *moves[MOVES_MAX];
-    size_t move_count;
+    const Skep__Mirror **pairs; /* see remember_pairs() */
+    size_t move_count, pair_count;
     bool playing;
 };
 
@@ -437,29 +437,21 @@ static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
 
 /* ---- mirrors that get a new side ---- */
 
-struct pairs {
-    const Skep__Mirror **items;
-    size_t count;
-};
-
 static bool is_drained_by_plan(const struct outcome *o, const Skep__MirrorSide *side)
 {
     return set_has(&o->left, side->node_id) && node_is_ready(store_node(o->store, side->node_id));
 }
 
 /* Copies the mirrors that have two current sides, and that the changes concern. */
-static struct pairs pairs_of(struct outcome *o)
+static void remember_pairs(struct outcome *o)
 {
-    struct pairs all = { 0 };
-
     EACH_OBJECT (Skep__Mirror, m, o->store, SKEP__KIND__KIND_MIRROR) {
         if (m->n_sides == 2 && mirror_side_is_current(mirror_standby_side(m)) &&
             (set_has(&o->sent, m->id) || is_drained_by_plan(o, m->sides[0]) ||
              is_drained_by_plan(o, m->sides[1])))
-            LIST_ADD(&o->arena, all.count, all.items,
+            LIST_ADD(&o->arena, o->pair_count, o->pairs,
                      (const Skep__Mirror *)message_clone_arena(&o->arena, &m->base));
     }
-    return all;
 }
 
 /* Returns false if the mirror still has the sides that it had as `m`. */
@@ -486,31 +478,29 @@ static bool tell_of_new_side(const struct outcome *o, const Skep__Mirror *m, boo
                                               "minutes; until then it gets every write.",
                                               from, mirror_patience_minutes(m))
                                : ""));
-    answer->weakens_protected |= protected_project(o->store, m->stack) != NULL;
     return true;
 }
 
 /* The keeper replaces a drained side long after all else has come to rest, so this comes last. */
-static void tell_of_new_sides(struct outcome *o, struct pairs all, struct arena *a,
-                              Skep__PlanResponse *answer)
+static void tell_of_new_sides(struct outcome *o, struct arena *a, Skep__PlanResponse *answer)
 {
     unsigned minutes = 0;
     size_t kept = 0;
 
-    for (size_t i = 0; i < all.count; i++) {
-        const Skep__Mirror *m = all.items[i];
+    for (size_t i = 0; i < o->pair_count; i++) {
+        const Skep__Mirror *m = o->pairs[i];
 
         if (tell_of_new_side(o, m, false, a, answer) || set_has(&o->sent, m->id))
             continue;
         minutes = MAX(minutes, mirror_patience_minutes(m));
-        all.items[kept++] = m;
+        o->pairs[kept++] = m;
     }
     if (kept == 0)
         return;
     sandbox_skip(o->sandbox, minutes * UINT64_C(60000));
     (void)sandbox_play(o->sandbox); /* if it ends early, the plan only says less */
     for (size_t i = 0; i < kept; i++)
-        (void)tell_of_new_side(o, all.items[i], true, a, answer);
+        (void)tell_of_new_side(o, o->pairs[i], true, a, answer);
 }
 
 /* ---- the answer ---- */
@@ -544,9 +534,9 @@ static int by_name(const void *x, const void *y)
 void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct arena *a,
                   Skep__PlanResponse *answer)
 {
-    const struct pairs pairs = pairs_of(o);
     size_t at = 0;
 
+    remember_pairs(o);
     o->playing = true;
     wake_dependents(o);
     enum sandbox_end end = sandbox_play(o->sandbox);
@@ -576,5 +566,5 @@ void outcome_play(struct outcome *o, const struct sandbox_setup *setup, struct a
     for (size_t i = 0; i < answer->n_services; i++)
         cut_tasks(answer->services[i],
                   MIN(OUTCOME_TASKS_MAX / answer->n_services, (size_t)OUTCOME_SERVICE_TASKS_MAX));
-    tell_of_new_sides(o, pairs, a, answer);
+    tell_of_new_sides(o, a, answer);
 }

@@ -132,16 +132,6 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
         second->hostname);
 }
 
-static const char *note_on_former(const struct scan *s, const Skep__Mirror *m)
-{
-    const Skep__MirrorSide *side = mirrors_fallback(s->store, m);
-
-    if (side == NULL || side == mirror_standby_side(m))
-        return "";
-    return arena_printf(s->arena, ". Node %s keeps a former copy, with the writes until %s",
-                        side->hostname, scan_when(s, side->since));
-}
-
 static const char *advice_if_alone(const struct scan *s, const struct data_facts *d)
 {
     if (mirror_standby_side(d->mirror) == NULL)
@@ -207,8 +197,8 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
                     cause, advice_if_alone(s, &d));
         break;
     case MIRROR_UNAVAILABLE:
-        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s%s. %s", cause,
-                    note_on_former(s, m), advice_if_unavailable(s, &d));
+        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause,
+                    advice_if_unavailable(s, &d));
         break;
     }
 }

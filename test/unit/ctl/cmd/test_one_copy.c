@@ -1,17 +1,12 @@
 /* Checks that moves and drains say beforehand when a mirror will have one current copy. The plans
  * are the leader's real ones. */
 #include <string.h>
-#include <unistd.h>
-#include <fcntl.h>
-#include <stdlib.h>
 
 #include "common/message.h"
 #include "managerd/model/control.h"
-#include "managerd/model/protected.h"
 #include "managerd/plans/core/dry_run.h"
 #include "proto/volume_moves.pb-c.h"
 #include "test/lib/data_situations.h"
-#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 #define MIRRORED "mirror.name=shop mirror.size_bytes=1GiB"
@@ -120,7 +115,6 @@ TEST_LOOP(a_plan_names_the_mirrors_that_get_a_new_side, 0, ARRAY_LEN(cases))
     make_plan(cases[_i].target, cases[_i].drained);
     ck_assert_uint_eq(plan.n_volume_moves, cases[_i].moves);
     ck_assert_uint_eq(plan.n_mirror_warnings, cases[_i].said != NULL);
-    ck_assert(!plan.weakens_protected);
     if (cases[_i].said != NULL)
         ck_assert_msg(strstr(plan.mirror_warnings[0], cases[_i].said) != NULL, "%s",
                       plan.mirror_warnings[0]);
@@ -159,31 +153,23 @@ TEST(a_drain_says_it_at_a_terminal_and_in_json)
     ck_assert_int_eq(manager.mutations, 1);
 }
 
-TEST(the_move_of_a_protected_project_asks_at_a_terminal)
+TEST(a_pause_waits_for_no_plan)
 {
-    int keyboard = posix_openpt(O_RDWR | O_NOCTTY), former = dup(STDIN_FILENO);
-    Skep__Project *project = MESSAGE_NEW(&f.arena, project);
-
     data_situation_store(&f, &cases[0].situation);
-    project->id = fixture_str(&f, protected_id("shop").s);
-    spec_set_all(&project->base, &f.arena, "name=shop");
-    ck_assert_int_eq(fixture_add(&f, project), 0);
-    make_plan("n3", NULL);
-    ck_assert(keyboard >= 0 && unlockpt(keyboard) == 0 && write(keyboard, "n\ny\n", 4) == 4);
-    int input = open(ptsname(keyboard), O_RDWR | O_NOCTTY);
-
-    ck_assert_int_eq(dup2(input, STDIN_FILENO), STDIN_FILENO);
-    RUN("volume", "move", "shop_data", "n3");
-    ck_assert(strstr(r.err, "[y/N]") == NULL && manager.mutations == 1);
+    make_plan(NULL, "n2");
     manager.terminal = true;
+    RUN("node", "update", "--availability=pause", "n2");
+    ck_assert(r.err[0] == '\0' && manager.mutations == 1);
+}
+
+TEST(a_move_and_a_drain_go_on_without_a_plan)
+{
+    data_situation_store(&f, &cases[0].situation);
+    make_plan(NULL, "n2");
+    plan.n_results = 0;
+    manager.terminal = true;
+    RUN("node", "update", "--availability=drain", "n2");
+    ck_assert(r.status == 0 && r.err[0] == '\0' && manager.mutations == 1);
     RUN("volume", "move", "shop_data", "n3");
-    ck_assert_msg(strstr(r.err, AT_ONCE "\nDo this") != NULL && manager.mutations == 0, "%s",
-                  r.err);
-    RUN("volume", "move", "shop_data", "n3");
-    ck_assert(strstr(r.err, "[y/N]") != NULL && manager.mutations == 1);
-    RUN("volume", "move", "--yes", "shop_data", "n3");
-    ck_assert(strstr(r.err, AT_ONCE) != NULL && strstr(r.err, "[y/N]") == NULL);
     ck_assert_int_eq(manager.mutations, 1);
-    ck_assert_int_eq(dup2(former, STDIN_FILENO), STDIN_FILENO);
-    ck_assert(close(former) == 0 && close(input) == 0 && close(keyboard) == 0);
 }

@@ -166,8 +166,7 @@ TEST(what_is_set_aside)
          "shop_data,former side,n3,1GiB,2 minutes ago,two sides are current\n");
     same(CTL("volume", "ls", "--aside", "-q", "--filter=name=other"), "");
     says_if(true, CTL("volume", "ls", "--aside"), "KEPT UNTIL");
-    says_if(true, CTL("volume", "inspect", v->id), "\"SparedUntil\": \"2026-01-03T15:04:05");
-    says_if(true, CTL("inspect", "--type=mirror", "shop"), "\"FormerSides\"");
+    says_if(true, CTL("volume", "inspect", v->id), "\"Whole\": true");
 }
 
 TEST_LOOP(why, 0, data_situation_count)

@@ -330,7 +330,7 @@ TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
     ck_assert_msg(strcasestr(text, wordings[_i].text) != NULL, "%s", text);
 }
 
-TEST(an_unavailable_mirror_names_its_former_side)
+TEST(a_lost_mirror_with_a_former_side_advises_a_failover)
 {
     build(&(struct row){ .mirror = LOST " sides[1].attachment=1 former_sides[0].node_id=n3 "
                                         "former_sides[0].hostname=m3 former_sides[0].whole=true",
@@ -343,7 +343,6 @@ TEST(an_unavailable_mirror_names_its_former_side)
     store_tx_raise(f.tx, LEVEL_NEWEST);
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
     expect(0, "mirror-unavailable:web!", "");
-    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "Node m3 keeps a former copy, with the"));
     ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "ctl volume failover"));
 }
 
