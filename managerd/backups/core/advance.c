@@ -243,8 +243,14 @@ static void begin_group(struct backup_pass *p, Skep__BackupStep *first)
     for (size_t i = 0; i < p->run->n_steps; i++) {
         Skep__BackupStep *step = p->run->steps[i];
 
-        if (is_upload(step, STEP_WAITING) && strcmp(step->group, first->group) == 0)
-            begin(p, step);
+        if (!is_upload(step, STEP_WAITING) || strcmp(step->group, first->group) != 0)
+            continue;
+        /* A restore that comes between now and the manifest has not brought this data. */
+        const Skep__BackupSnapshot *last =
+            backup_last_restored(p->arena, p->env->store, step, NULL);
+
+        step->snapshot->restore_id = last != NULL ? last->restore_id : (char *)"";
+        begin(p, step);
     }
 }
 

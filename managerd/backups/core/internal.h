@@ -126,6 +126,13 @@ void backup_repeat_group(struct backup_pass *p, const char *group);
 /* Advances p->run, which is a backup or a check. */
 void backup_advance(struct backup_pass *p);
 
+/* ---- manifest.c ---- */
+
+/* Returns what the last stored restore, or the one with only_id, has put in the place of the
+ * upload's data, or NULL. */
+Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *s,
+                                           const Skep__BackupStep *upload, const char *only_id);
+
 /* ---- start.c ---- */
 
 /* Sets p->run to a new run if one is due. Returns the time at which the next one is due. */

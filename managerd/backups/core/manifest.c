@@ -45,19 +45,23 @@ static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *up
     return strcmp(step->copy_id, s->source) == 0 || is_same_place(step, upload);
 }
 
-/* Returns what the last stored restore has put in the place of the upload's data, or NULL. */
-static Skep__BackupSnapshot *last_restored(struct arena *a, const struct store *s,
-                                           const Skep__BackupStep *upload)
+Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *s,
+                                           const Skep__BackupStep *upload, const char *only_id)
 {
     const Skep__BackupRun *last = NULL;
     const Skep__BackupStep *found = NULL;
+    char *found_id = NULL;
 
     EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
         for (size_t i = 0; run->type >= RUN(RESTORE) && i < run->n_steps; i++) {
+            char *id = run->steps[i]->copy_id[0] != '\0' ? run->steps[i]->copy_id : run->id;
+
             if ((last == NULL || run->meta->version > last->meta->version) &&
+                (only_id == NULL || strcmp(id, only_id) == 0) &&
                 has_brought(run->steps[i], upload)) {
                 last = run;
                 found = run->steps[i];
+                found_id = id;
             }
         }
     }
@@ -65,7 +69,7 @@ static Skep__BackupSnapshot *last_restored(struct arena *a, const struct store *
         return NULL;
     Skep__BackupSnapshot *restored = arena_dup(a, found->snapshot, sizeof(*restored));
 
-    restored->restore_id = found->copy_id[0] != '\0' ? found->copy_id : last->id;
+    restored->restore_id = found_id;
     /* A restored volume has the copy's id as its mark. */
     if (restored->item->type == ITEM(VOLUME))
         restored->source = found->copy_id;
@@ -77,12 +81,10 @@ static void add_upload(struct arena *a, const struct store *s, const Skep__Backu
 {
     Skep__BackupManifest *m = job->manifest;
     Skep__BackupSnapshot *snapshot = arena_dup(a, step->snapshot, sizeof(*snapshot));
-    Skep__BackupSnapshot *restored = last_restored(a, s, step);
+    Skep__BackupSnapshot *restored = backup_last_restored(a, s, step, snapshot->restore_id);
 
-    if (restored != NULL) {
-        snapshot->restore_id = restored->restore_id;
+    if (restored != NULL)
         LIST_ADD(a, job->n_snapshots, job->snapshots, restored);
-    }
     snapshot->replica_hostname = (char *)backup_replica_hostname(s, snapshot->item);
     m->sequence = snapshot->sequence;
     LIST_ADD(a, m->n_snapshots, m->snapshots, snapshot);

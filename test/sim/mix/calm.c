@@ -177,15 +177,17 @@ static void check_problems(struct life *l)
     }
 }
 
-/* Every service runs with its data by now, so a restore would set newer writes aside. */
+/* Every service runs with its data by now, so a restore would set newer writes aside. Only an
+ * accident can have left a backup with data that is truly lost. */
 static void check_advice(struct life *l)
 {
     for (size_t i = 0; i < l->problems.list->n_open; i++) {
         const Skep__Problem *p = l->problems.list->open[i];
         const Skep__Mirror *m = mirrors_get(l->world.store, p->id);
+        bool of_lost_mirror = m != NULL && mirrors_is_lost(l->world.store, m);
 
-        if (m != NULL && mirrors_is_lost(l->world.store, m) &&
-            (p->severity != SKEP__PROBLEM__SEVERITY__NOTICE ||
+        if ((of_lost_mirror && p->severity != SKEP__PROBLEM__SEVERITY__NOTICE) ||
+            ((of_lost_mirror || !l->has_accident) &&
              strstr(p->detail, "ctl backup restore") != NULL))
             life_break(l, "U4 advice: %s %s %s. %s", p->kind, p->name, p->summary, p->detail);
     }

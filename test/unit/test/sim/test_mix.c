@@ -35,7 +35,7 @@ TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 12)
     ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 13)
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 17)
 {
     static const uint64_t seeds[] = {
         1430,  3223,  30526, /* a snapshot brings back a volume that has left the mirror */
@@ -47,6 +47,7 @@ TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 13)
         31505, 33040, /* a comparison moves a mirror while a plan comes true */
         36664,        /* a mirror loses its only disk before it has a volume */
         32353,        /* a secret is destroyed after an update that has continued */
+        118,   186,   446,   846, /* a restore comes between an upload and the end of its backup */
     };
 
     ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
