@@ -1,10 +1,10 @@
 #!/bin/bash
 # A mirror serves no older data unsaid when its hosts return from snapshots, leaves a disk that hangs, and repairs a changed block.
-# It leaves an active host that fails by halves, with every acknowledged write and without a command.
+# It leaves an active host that fails by halves, with every acknowledged write and without a command. A former side outlasts a move.
 #   PROOF_PARTS         the names of other part_ functions than those at the end of this file
 # lab: -m 1 -w 2
 # vm: yes
-# seconds: 1300
+# seconds: 1450
 # shellcheck disable=SC2317,SC2016 # the parts are called by name, and the hosts expand their commands
 . "$(dirname "$0")/../lib/test.sh"
 . "$here/lib/mirror.sh"
@@ -83,6 +83,26 @@ part_both() {
     check "an operator goes on" ctl volume failover books_data --from "$(active)"
 }
 
+# The manager becomes the third host, so this part comes last. Its closed port makes the new copy last.
+part_former() {
+    local lost former
+    lost=$(active) former=$(second)
+    check "any host may hold the mirror" ctl service update --constraint-rm node.role==worker books_ledger && write_a_while &&
+        check "the third host's port is closed" lab exec m1 nft 'add table inet fault
+            add chain inet fault in { type filter hook input priority -5; }; add rule inet fault in tcp dport 7800-7899 drop
+            add rule inet fault in tcp sport 7800-7899 drop' </dev/null || return
+    says "the dry run names the risk" "only one current copy" ctl volume move --dry-run books_data m1
+    cp "$work/acknowledged" "$work/earlier"
+    check "the move begins" ctl volume move --detach books_data m1 && write_a_while &&
+        says "the former copy is listed" "$former" ctl volume ls --aside && check "cut $lost" lab kill "$lost" &&
+        eventually 60 "the mirror is unavailable" mirror_is unavailable || return
+    refuses "a failover says what that copy lacks" "the copy on $former lacks the writes since" ctl volume failover books_data
+    cp "$work/earlier" "$work/acknowledged"
+    check "an operator takes it" ctl volume failover books_data --from "$former" && loses_nothing &&
+        check "$lost boots" lab start "$lost" && is_whole && check "the copies are equal" ctl volume verify books_data &&
+        check "the volume moves back" ctl volume move books_data "$lost" && prints_nothing "nothing is left aside" ctl volume ls --aside -q
+}
+
 # ---- an unfit host -------------------------------------------------------------------------------------
 
 is_unsafe() { [ "$(mirror_json .Safe)" = false ]; }
@@ -135,7 +155,7 @@ services: {ledger: {deploy: {placement: {constraints: [node.role==worker]}}}}' >
 check "a mirrored project" lab exec m1 env -C "$work/books" ctl compose up --wait </dev/null || finish
 writers_start m1
 is_whole || finish
-for part in ${PROOF_PARTS:-block both active_disk engine_and_task}; do
+for part in ${PROOF_PARTS:-block both active_disk engine_and_task former}; do
     echo "  -- $part"
     { "part_$part" && is_whole; } || { report 1 "the part $part runs to its end" && finish; }
 done
