@@ -281,8 +281,10 @@ void decide_step(struct look *l)
                                   f.wants_failover ? "unfit" : "lost");
     if (step == STEP_GIVE_UP || step == STEP_CHANGE || step == STEP_FAIL_OVER)
         m->wished_node_id = (char *)"";
-    if (step == STEP_DROP_STANDBY)
+    if (step == STEP_DROP_STANDBY) {
         l->memo->useless_ms = 0;
+        ((Skep__MirrorSide *)standby)->created &= !mirror_disk_is_lost(standby, f.standby.status);
+    }
     mirror_take_step(l->env, l->arena, m, step);
     if (step == STEP_NONE)
         compare_step(l, &f);

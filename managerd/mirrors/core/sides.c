@@ -269,8 +269,10 @@ static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
     /* A host that has never reported the disk may yet get the assignment that creates it. */
     if (status == NULL)
         return side->created && look_report(l, side->node_id) != NULL;
-    return status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch &&
-           discard_removes_former(l->env->store, l->stored, side);
+    const Skep__MirrorSide *told = mirror_former_side_on(l->stored, side->node_id);
+
+    return status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch && told != NULL &&
+           discard_removes_former(l->env->store, l->stored, told);
 }
 
 void sides_forget_deleted(struct look *l)
