@@ -265,14 +265,11 @@ static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
     if (node_of(l->env->store, side) == NULL)
         return MIRROR_IS(l->m, REMOVING); /* otherwise its host may join again */
     const Skep__MirrorStatus *status = look_status(l, side);
-
-    /* A host that has never reported the disk may yet get the assignment that creates it. */
-    if (status == NULL)
-        return side->created && look_report(l, side->node_id) != NULL;
     const Skep__MirrorSide *told = mirror_former_side_on(l->stored, side->node_id);
 
-    return status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch && told != NULL &&
-           discard_removes_former(l->env->store, l->stored, told);
+    /* A host that does not report the disk may yet get an earlier assignment, and store that. */
+    return status != NULL && status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch &&
+           told != NULL && discard_removes_former(l->env->store, l->stored, told);
 }
 
 void sides_forget_deleted(struct look *l)
