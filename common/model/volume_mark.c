@@ -43,14 +43,10 @@ bool volume_mark_may_set_aside(const Skep__VolumeMark *expected, const Skep__Fou
             found->generation <= expected->wanted_generation);
 }
 
-bool volume_mark_may_delete(const Skep__VolumeMark *expected, const Skep__FoundMark *found,
-                            bool misnamed)
+bool volume_mark_may_delete(const Skep__VolumeMark *expected, const Skep__FoundMark *found)
 {
-    if (expected == NULL || expected->identity[0] == '\0' || found->unreadable)
+    if (expected == NULL || expected->identity[0] == '\0' || found->identity[0] == '\0')
         return true;
-    /* An identity outranks the name, because `volume undelete` hands copies to another name. */
-    if (found->identity[0] == '\0')
-        return !misnamed;
     /* The leader records generation 0 for a copy that it has seen to be ahead of its volume. */
     return strcmp(found->identity, expected->identity) == 0 &&
            (expected->generation == 0 || found->generation <= expected->wanted_generation);

@@ -21,10 +21,8 @@ bool volume_mark_is_due(const Skep__VolumeMark *expected, const Skep__FoundMark 
 bool volume_mark_may_replace(const Skep__FoundMark *copy, const Skep__FoundMark *source);
 /* Tells whether a volume is the former data that the leader takes it for. */
 bool volume_mark_may_set_aside(const Skep__VolumeMark *expected, const Skep__FoundMark *found);
-/* Tells whether a copy may be deleted as the one that the leader means. `misnamed` says that its
- * mark names another volume. */
-bool volume_mark_may_delete(const Skep__VolumeMark *expected, const Skep__FoundMark *found,
-                            bool misnamed);
+/* Tells whether a copy may be deleted as the one that the leader means. */
+bool volume_mark_may_delete(const Skep__VolumeMark *expected, const Skep__FoundMark *found);
 /* Returns the words between a volume's name and its host's: "was removed from". */
 const char *volume_loss_text(Skep__VolumeLoss loss);
 

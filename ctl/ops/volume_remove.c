@@ -17,6 +17,7 @@ enum {
     IN_USE_TRIES = 60,
     IN_USE_PAUSE_MS = 250,
     ASIDE_MS = 60 * 1000,
+    REFUSAL_MS = 5000, /* a host that reports no error so long is deleting a large copy */
 };
 
 static int call_remove(struct context *c, const Skep__Volume *v, bool check_only, bool force,
@@ -52,78 +53,64 @@ static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)
     return rc < 0 ? err_wrap(e, rc, "volume %.100s on node %s", name, v->holder->hostname) : 0;
 }
 
-static int look_aside(struct watch *w, struct context *scratch, struct err *e)
-{
-    Skep__Object *o = NULL;
-    int rc = object_get(scratch, SKEP__KIND__KIND_VOLUME, w->ctx, &o, e);
+struct cleanup {
+    const char *volume_id;
+    const char *removed_id; /* of the copy to be deleted; NULL: the volume is to be set aside */
+};
 
-    w->done = rc == 0;
+/* A host that is not ready does its part when it is back, and is not waited for. */
+static int look_at_cleanup(struct watch *w, struct context *scratch, struct err *e)
+{
+    const struct cleanup *u = w->ctx;
+    const bool aside = u->removed_id == NULL;
+    Skep__Object *o = NULL;
+    int rc = object_get(scratch, SKEP__KIND__KIND_VOLUME, u->volume_id, &o, e);
+
     for (size_t i = 0; rc == 0 && volume_is_whole(o) && i < o->volume->n_copies; i++) {
         const Skep__VolumeCopy *copy = o->volume->copies[i];
+        bool due = aside ? copy->in_engine && copy->deletion != NULL
+                         : copy->removing && strcmp(copy->id, u->removed_id) == 0;
+        Skep__Node *node = NULL;
 
-        if (!copy->in_engine || copy->deletion == NULL)
+        rc = due ? node_get(scratch, copy->host->node_id, &node, e) : 0;
+        if (!node_is_ready(node))
             continue;
-        w->done = w->overdue;
-        if (w->overdue)
-            return err_set(e, ERR_TIMEOUT, "node %s has yet to set volume %.100s aside%s%s",
-                           copy->host->hostname, o->volume->spec->annotations->name,
-                           copy->error[0] != '\0' ? ": " : "", copy->error);
+        w->done = w->overdue && (aside || copy->error[0] != '\0');
+        if (!w->done)
+            return 0;
+        return err_set(e, ERR_TIMEOUT, "node %s has yet to %s volume %.100s%s: %s",
+                       copy->host->hostname, aside ? "set" : "delete the copy of",
+                       o->volume->spec->annotations->name, aside ? " aside" : "",
+                       copy->error[0] != '\0' ? copy->error : "a container may still use it");
     }
+    w->done = rc == 0;
     return rc;
 }
 
 /* The managers have the node do that. */
-static int set_aside(struct context *c, const Skep__Volume *v, bool force, bool waits,
-                     struct err *e)
+static int set_aside(struct context *c, const Skep__Volume *v, bool force, struct err *e)
 {
-    struct watch w = { .look = look_aside, .ctx = v->id, .pause_ms = IN_USE_PAUSE_MS };
+    struct cleanup u = { .volume_id = v->id };
+    struct watch w = { .look = look_at_cleanup, .ctx = &u, .pause_ms = IN_USE_PAUSE_MS };
     int rc = call_remove(c, v, false, force, e);
 
     w.deadline_ms = client_now_ms(c->client) + ASIDE_MS;
-    if (rc == 0 && waits)
+    if (rc == 0)
         rc = watch_run(c, &w, e);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
-struct removal {
-    const char *volume_id, *copy_id;
-    int result;
-};
-
-static int look_removed(struct watch *w, struct context *scratch, struct err *e)
+int volume_check_pruned(struct context *c, const Skep__Volume *v, const Skep__VolumeCopy *copy,
+                        uint64_t since_ms, struct err *e)
 {
-    struct removal *r = w->ctx;
-    const Skep__VolumeCopy *copy = NULL;
-    Skep__Object *o = NULL;
-    Skep__Node *node = NULL;
-    int rc = object_get(scratch, SKEP__KIND__KIND_VOLUME, r->volume_id, &o, e);
-
-    for (size_t i = 0; rc == 0 && volume_is_whole(o) && i < o->volume->n_copies; i++)
-        copy = strcmp(o->volume->copies[i]->id, r->copy_id) == 0 ? o->volume->copies[i] : copy;
-    if (copy != NULL && copy->removing)
-        rc = node_get(scratch, copy->host->node_id, &node, e);
-    if (rc < 0 && rc != -ERR_NOT_FOUND)
-        return rc;
-    w->done = !node_is_ready(node) || w->overdue;
-    r->result = copy != NULL && copy->removing;
-    if (copy != NULL && copy->error[0] != '\0')
-        r->result =
-            err_set(e, ERR_PRECONDITION, "node %s has not deleted the copy of volume %.64s: %s",
-                    copy->host->hostname, o->volume->spec->annotations->name, copy->error);
-    return 0;
-}
-
-int volume_await_removal(struct context *c, const Skep__Volume *v, const Skep__VolumeCopy *copy,
-                         uint64_t since_ms, struct err *e)
-{
-    struct removal r = { .volume_id = v->id, .copy_id = copy->id };
-    struct watch w = { .look = look_removed,
-                       .ctx = &r,
+    struct cleanup u = { .volume_id = v->id, .removed_id = copy->id };
+    struct watch w = { .look = look_at_cleanup,
+                       .ctx = &u,
                        .pause_ms = IN_USE_PAUSE_MS,
-                       .deadline_ms = since_ms + ASIDE_MS };
+                       .deadline_ms = since_ms + REFUSAL_MS };
     int rc = client_is_dry(c->client) ? 0 : watch_run(c, &w, e);
 
-    return rc != 0 ? rc : r.result;
+    return w.done ? rc : 0; /* the order stands, even if the managers no longer answer */
 }
 
 int volume_check_unused(struct context *c, const Skep__Volume *v, struct err *e)
@@ -150,7 +137,7 @@ int volume_remove(struct context *c, const Skep__Volume *v, bool force, struct e
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     if (protection != NULL && protection->project != NULL)
-        return set_aside(c, v, force, node_is_ready(node), e);
+        return set_aside(c, v, force, e);
     if (!node_is_ready(node) && !force)
         return err_set(e, ERR_PRECONDITION,
                        "volume %.100s is on node %s, which cannot be reached; with 'ctl volume rm "

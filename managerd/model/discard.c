@@ -46,6 +46,8 @@ void discard_copy(Skep__VolumeCopy *c)
 
 void discard_named_copy(Skep__VolumeCopy *c)
 {
+    if (!c->named)
+        c->error = (char *)""; /* it was about another step */
     c->removing = c->named = true;
 }
 

@@ -41,12 +41,12 @@ for lack in "blocks:little space" "inodes:few inodes"; do
     eventually 30 "the disk has a reserve" has_reserve
     check "no ${lack%:*} are left" "fill_${lack%:*}"
     check "down -v" compose down -v --yes
-    eventually 30 "the warning names the deleted data" status_says "${lack#*:}.*prune --deleted"
+    eventually 30 "the warning names the deleted data" status_says "${lack#*:}.*ls --deleted"
     says "undelete" "shop_data is back" ctl volume undelete shop
     check "the data is back" on_w1 "grep kept $data/proof"
     check "down -v again" compose down -v --yes
     says "prune" "shop_data on w1" ctl volume prune --deleted --force --yes
-    prints_nothing "the data is gone at once" lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
+    eventually 30 "the data is gone" no_output lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
 done
 
 # This is the state of a disk that was full before the agent's upgrade.
@@ -61,11 +61,11 @@ check "the data is there" on_w1 "grep kept $data/proof"
 compose down -v --yes &>/dev/null &
 eventually 30 "it is removed again" is_kept
 says "prune needs no room" "shop_data on w1" ctl volume prune --deleted --force --yes
-prints_nothing "the data is gone" lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
+eventually 30 "the data is gone" no_output lab exec w1 find /var/lib/docker -ignore_readdir_race -name proof
 wait $!
 check "the project starts anew" compose up -d --wait
 
 check "a file that cannot be deleted" on_w1 "touch $data/stuck && chattr +i $data/stuck"
 check "down -v with room" compose down -v --yes
-refuses "prune says that it has freed nothing" "has not deleted.*not permitted" ctl volume prune --deleted --force --yes
+refuses "prune says that it has freed nothing" "has yet to delete.*not permitted" ctl volume prune --deleted --force --yes
 finish

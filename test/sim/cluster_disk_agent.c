@@ -330,7 +330,7 @@ static void remove_copy(struct disks *d, struct disk_host *h, struct disk_job *j
     const Skep__FoundMark found = folder_mark(copy);
 
     if (h->level >= LEVEL_8 && !copy->incomplete &&
-        !volume_mark_may_delete(j->step->expected, &found, false)) {
+        !volume_mark_may_delete(j->step->expected, &found)) {
         fail(j, "the copy has other or later data", false);
         return;
     }

@@ -129,11 +129,11 @@ static int locate(struct volumes_job *job, const char *id, const struct id *plac
         valid = isalnum((unsigned char)*c) || *c == '-' || *c == '_';
     if (!valid)
         return err_set(e, ERR_INVALID, "\"%.64s\" is not a valid id of a copy", id);
-    CLEANUP_FREE char *copies = copies_in(job, place, e);
-    if (copies == NULL)
+    ret->copies = copies_in(job, place, e);
+    if (ret->copies == NULL)
         return -e->code;
     ret->place = *place;
-    ret->dir = xasprintf("%s/%s", copies, id);
+    ret->dir = xasprintf("%s/%s", ret->copies, id);
     ret->whole = xasprintf("%s/whole", ret->dir);
     ret->whole_data = xasprintf("%s/_data", ret->whole);
     ret->partial = xasprintf("%s/partial", ret->dir);
@@ -148,17 +148,9 @@ static int locate(struct volumes_job *job, const char *id, const struct id *plac
 
 int copy_make_folder(const struct copy *c, struct err *e)
 {
-    CLEANUP_FREE char *copies = parent_of(c->dir);
-    int rc = place_is_mirror(&c->place) ? 0 : folder_make(copies, 0700, e);
+    int rc = place_is_mirror(&c->place) ? 0 : folder_make(c->copies, 0700, e);
 
     return rc < 0 ? rc : folder_make(c->dir, 0700, e);
-}
-
-static int use_reserve(const struct copy *c)
-{
-    CLEANUP_FREE char *copies = parent_of(c->dir);
-
-    return reserve_use(copies);
 }
 
 int copy_locate(struct volumes_job *job, struct copy *ret, struct err *e)
@@ -187,6 +179,7 @@ int copy_locate_other(struct volumes_job *job, struct copy *ret, struct err *e)
 
 void copy_deinit(struct copy *c)
 {
+    free(c->copies);
     free(c->dir);
     free(c->whole);
     free(c->whole_data);
@@ -259,7 +252,7 @@ int copy_remove(struct volumes_job *job, struct err *e)
     int rc = copy_locate(job, &c, e);
 
     if (rc == 0)
-        rc = identity_check_removal(job, &c, e);
+        rc = identity_check_former(job, c.whole_data, e);
     return rc < 0 ? rc : remove_copy(job, &c, e);
 }
 
@@ -377,11 +370,12 @@ static bool is_activated(const struct volumes_job *job, const struct engine_volu
         return false;
     const struct mark mark = mark_read(volume->path);
 
-    if (job->may_skip_aside && !mark.unreadable && identity_check_copy(job, &mark, NULL) == 0)
-        return true;
     /* After a failover the leader repeats the step on the mirror's other host. */
-    if (place_is_mirror(&job->mirror) && job->other_id == NULL && job->expected != NULL &&
-        job->expected->identity[0] != '\0' && identity_check_copy(job, &mark, NULL) == 0)
+    bool is_repeated = place_is_mirror(&job->mirror) && job->other_id == NULL &&
+                       job->expected != NULL && job->expected->identity[0] != '\0';
+
+    if ((is_repeated || job->may_skip_aside) && !mark.unreadable &&
+        identity_check_copy(job, &mark, NULL) == 0)
         return true;
     CLEANUP_FREE char *path = xasprintf("%s/../" ORIGIN_FILE, volume->path);
     CLEANUP_FREE char *origin = origin_of(job, volume->path);
@@ -477,7 +471,7 @@ static int activate(struct volumes_job *job, struct err *e)
         rc = tree_sync(c.whole_data, e);
     if (rc == 0)
         rc = make_way(job, &volume, e);
-    CLEANUP_RESERVE int reserve = use_reserve(&c);
+    CLEANUP_RESERVE int reserve = reserve_use(c.copies);
 
     if (rc == 0)
         rc = create_volume(job, &c, &volume, e);
@@ -525,7 +519,7 @@ static int move_aside(const struct volumes_job *job, const struct copy *c,
                        job->volume, job->copy_id);
     if (folder_exists(c->whole_data) || !folder_exists(volume->path))
         return 0;
-    int rc = identity_check_aside(job, volume->path, e);
+    int rc = identity_check_former(job, volume->path, e);
 
     if (rc == 0) /* what its tasks wrote last becomes part of a whole state */
         rc = tree_sync(volume->path, e);
@@ -546,9 +540,7 @@ static int move_aside_or_delete(struct volumes_job *job, const struct copy *c,
     CLEANUP_FREE char *removed = xasprintf("%s.removed", volume->path);
     int rc = move_aside(job, c, volume, e);
 
-    if (!job->may_skip_aside)
-        return rc;
-    if (rc == -ERR_NO_SPACE)
+    if (rc == -ERR_NO_SPACE && job->may_skip_aside)
         rc = rename(volume->path, removed) == 0
                  ? folder_sync_parent(removed, e)
                  : err_errno(e, errno, "cannot remove volume %s", job->volume);
@@ -569,7 +561,7 @@ static int set_aside(struct volumes_job *job, const char *copy_id, struct err *e
         rc = engine_check_unused(job, e);
     if (rc < 0)
         return rc;
-    CLEANUP_RESERVE int reserve = use_reserve(&c);
+    CLEANUP_RESERVE int reserve = reserve_use(c.copies);
 
     rc = move_aside_or_delete(job, &c, &volume, e);
     if (rc == 0)
@@ -589,8 +581,5 @@ static int set_aside(struct volumes_job *job, const char *copy_id, struct err *e
 
 int copy_set_aside(struct volumes_job *job, struct err *e)
 {
-    CLEANUP_COPY struct copy c = { 0 };
-    int rc = copy_locate(job, &c, e);
-
-    return rc < 0 ? rc : set_aside(job, job->copy_id, e);
+    return set_aside(job, job->copy_id, e);
 }

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agentd/volumes/copy/internal.h"
@@ -108,28 +107,16 @@ int identity_check_copy(const struct volumes_job *job, const struct mark *m, str
         job->volume);
 }
 
-int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e)
+int identity_check_former(const struct volumes_job *job, const char *data, struct err *e)
 {
     const struct mark m = mark_read(data);
     const Skep__FoundMark found = mark_found(&m);
 
-    if (job->run != copy_set_aside || volume_mark_may_set_aside(job->expected, &found))
+    if (job->run == copy_remove
+            ? volume_mark_may_delete(job->expected, &found)
+            : job->run != copy_set_aside || volume_mark_may_set_aside(job->expected, &found))
         return 0;
     return err_set(e, ERR_PRECONDITION,
                    "volume %.100s has other data than the cluster has recorded, and stays",
-                   job->volume);
-}
-
-int identity_check_removal(const struct volumes_job *job, const struct copy *c, struct err *e)
-{
-    const struct mark m = mark_read(c->whole_data); /* unreadable if there is no whole state */
-    const Skep__FoundMark found = mark_found(&m);
-    bool misnamed = m.volume[0] != '\0' && strcmp(m.volume, job->volume) != 0;
-
-    if (volume_mark_may_delete(job->expected, &found, misnamed))
-        return 0;
-    return err_set(e, ERR_PRECONDITION,
-                   "the copy of volume %.100s has other or later data than the cluster has "
-                   "recorded, and stays",
                    job->volume);
 }

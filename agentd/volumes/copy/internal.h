@@ -265,7 +265,7 @@ char *manifest_find_difference(struct volumes_job *job, struct manifest *m, cons
 
 struct copy {
     struct id place;
-    char *dir;
+    char *copies, *dir;           /* the folder of all copies in that place, and this one's */
     char *whole, *whole_data;     /* the consistent state, if whole_data exists */
     char *partial, *partial_data; /* where a fetch works */
 };
@@ -313,11 +313,9 @@ int identity_check_replace(const struct volumes_job *job, const struct copy *c,
 /* Fails unless a copy has the identity of job->expected, and at least its generation. */
 int identity_check_copy(const struct volumes_job *job, const struct mark *m,
                         struct err *e) MUST_CHECK;
-/* Fails if a SET_ASIDE step finds another volume at `data` than it expects. */
-int identity_check_aside(const struct volumes_job *job, const char *data, struct err *e) MUST_CHECK;
-/* Fails if a REMOVE_COPY step finds other or later data in the copy than it expects. */
-int identity_check_removal(const struct volumes_job *job, const struct copy *c,
-                           struct err *e) MUST_CHECK;
+/* Fails if a SET_ASIDE or REMOVE_COPY step finds other or later data than it expects. */
+int identity_check_former(const struct volumes_job *job, const char *data,
+                          struct err *e) MUST_CHECK;
 /* Calls mark_write() with the job's volume. */
 int identity_write(const struct volumes_job *job, const char *data, const char *folder,
                    struct mark m, struct err *e) MUST_CHECK;

@@ -418,7 +418,9 @@ static bool is_left_behind(struct ctl *c, const Skep__VolumeCopy *copy)
             copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED);
 }
 
-static int prune_copies(struct ctl *c, const Skep__Volume *v, struct err *e)
+/* Adds a line to `deleted` for each copy that is gone, or on its way. */
+static int prune_copies(struct ctl *c, const Skep__Volume *v, uint64_t since_ms,
+                        struct strings *deleted, struct err *e)
 {
     Skep__VolumePruneRequest body = SKEP__VOLUME_PRUNE_REQUEST__INIT;
     bool any = false;
@@ -427,35 +429,16 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, struct err *e)
         any |= is_left_behind(c, v->copies[i]);
     body.ref = v->id;
     body.deleted = flags_bool(c->flags, "deleted");
-    return any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
-}
+    int rc = any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
 
-/* Adds a line to `deleted` for each copy that is gone, or on its way. Returns an exit status. */
-static int await_copies(struct ctl *c, const Skep__Volume *v, uint64_t since_ms,
-                        struct strings *deleted)
-{
-    struct err e = { 0 };
-    int status = 0;
-
-    for (size_t i = 0; i < v->n_copies; i++) {
-        const Skep__VolumeCopy *copy = v->copies[i];
-
-        if (!is_left_behind(c, copy))
-            continue;
-        char *line =
-            arena_printf(&c->arena, "%s on %s", v->spec->annotations->name, copy->host->hostname);
-        int rc = volume_await_removal(ctl_context(c), v, copy, since_ms, &e);
-
-        if (rc < 0)
-            status = ctl_error(c, rc, &e);
-        else
-            strings_add(&c->arena, deleted, line);
-        if (rc > 0)
-            (void)fprintf(
-                c->err,
-                "The space of %s is not free yet; that node deletes the copy when it can.\n", line);
+    for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
+        if (is_left_behind(c, v->copies[i]) &&
+            (rc = volume_check_pruned(ctl_context(c), v, v->copies[i], since_ms, e)) == 0)
+            strings_add(&c->arena, deleted,
+                        arena_printf(&c->arena, "%s on %s", v->spec->annotations->name,
+                                     v->copies[i]->host->hostname));
     }
-    return status;
+    return rc;
 }
 
 static int prune_anonymous(struct ctl *c, const Skep__Volume *v, struct err *e)
@@ -493,26 +476,19 @@ static void tell_of_pruning(struct ctl *c, const Skep__Volume *v)
 static int prune_all(struct ctl *c, const void *volumes)
 {
     const struct objects *list = volumes;
-    bool *is_pruned = arena_array(&c->arena, list->count + 1, sizeof(bool));
+    uint64_t since_ms = client_now_ms(c->client);
     struct strings deleted = { 0 };
     struct err e = { 0 };
     int status = 0;
 
     for (size_t i = 0; i < list->count; i++) {
         const Skep__Volume *v = list->items[i]->volume;
-        int rc = prune_copies(c, v, &e);
+        int rc = prune_copies(c, v, since_ms, &deleted, &e);
 
-        is_pruned[i] = rc == 0;
         if (rc == 0 && flags_bool(c->flags, "anonymous") && v->anonymous && !volume_is_deleted(v))
             rc = prune_anonymous(c, v, &e);
         if (rc < 0)
             status = ctl_error(c, rc, &e);
-    }
-    uint64_t since_ms = client_now_ms(c->client);
-
-    for (size_t i = 0; i < list->count; i++) {
-        if (is_pruned[i] && await_copies(c, list->items[i]->volume, since_ms, &deleted) != 0)
-            status = CMD_EXIT_FAILED;
     }
     for (size_t i = 0; i < deleted.count; i++)
         (void)fprintf(c->out, "%s%s\n", i == 0 ? "Deleted Copies:\n" : "", deleted.items[i]);

@@ -209,28 +209,25 @@ void look_take_figures(struct look *l)
     Skep__Mirror *m = l->m;
     const Skep__MirrorStatus *a = look_status(l, mirror_active_side(m));
     uint64_t step = m->size_bytes / USE_STEPS + 1;
+    uint64_t inode_step = m->used_inodes / USE_STEPS + m->free_inodes / USE_STEPS + 1;
     bool use = a != NULL && a->mounted &&
                (differs(m->used_bytes, a->used_bytes, step) ||
-                differs(m->free_bytes, a->free_bytes, step));
-    uint64_t inode_step = m->used_inodes / USE_STEPS + m->free_inodes / USE_STEPS + 1;
-    bool inodes = a != NULL && a->mounted && level_of_cluster(l->env->store) >= LEVEL_8 &&
-                  (differs(m->used_inodes, a->used_inodes, inode_step) ||
-                   differs(m->free_inodes, a->free_inodes, inode_step));
+                differs(m->free_bytes, a->free_bytes, step) ||
+                (level_of_cluster(l->env->store) >= LEVEL_8 &&
+                 differs(m->free_inodes, a->free_inodes, inode_step)));
     bool sync =
         a != NULL && differs(m->unsynced_bytes, a->unsynced_bytes, m->size_bytes / SYNC_STEPS + 1);
     bool errors = false;
 
     for (size_t i = 0; i < m->n_sides; i++)
         errors |= !same(m->sides[i]->error, error_of(l, m->sides[i]));
-    if (!(use || inodes || sync || errors) ||
+    if (!(use || sync || errors) ||
         (message_equal(&m->base, &l->stored->base) && !look_reached(l, l->memo->figures_ms)))
         return;
     l->memo->figures_ms = l->env->now_ms + FIGURES_MS;
     if (use) {
         m->used_bytes = a->used_bytes;
         m->free_bytes = a->free_bytes;
-    }
-    if (inodes) {
         m->used_inodes = a->used_inodes;
         m->free_inodes = a->free_inodes;
     }

@@ -11,9 +11,11 @@
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/internal.h"
 
+/* A prune begins a new step, which does not wait out the failures of the one before. */
 static char *key_of(struct run *r, const Skep__VolumeCopy *c)
 {
-    return arena_printf(&r->arena, "%s-%s", c->id, c->in_engine ? "aside" : "remove");
+    return arena_printf(&r->arena, "%s-%s%s", c->id, c->in_engine ? "aside" : "remove",
+                        c->named ? "-named" : "");
 }
 
 const struct step_result *copies_result(struct run *r, const Skep__VolumeCopy *c)
@@ -228,8 +230,7 @@ static const char *error_of(struct run *r, const Skep__VolumeCopy *c)
     if (!c->in_engine && !c->removing)
         return "";
     /* A new leader knows nothing until the step has been tried again. */
-    return result->error[0] != '\0' && level_of_cluster(r->env->store) >= LEVEL_8 ? result->error
-                                                                                  : c->error;
+    return result->failed && level_of_cluster(r->env->store) >= LEVEL_8 ? result->error : c->error;
 }
 
 static enum change change_of(struct run *r, const Skep__Volume *v, const Skep__VolumeCopy *c)

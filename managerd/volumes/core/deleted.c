@@ -186,14 +186,12 @@ static int bring_back(struct undeletion *u, Skep__Volume *owner, const Skep__Vol
     const Skep__Volume former = former_of(owner, c);
     Skep__Volume *heir = find_heir(u, &former), *v = heir != NULL ? heir : owner;
     Skep__VolumeOperation *op = MESSAGE_NEW(u->env->arena, volume_operation);
+    bool is_ready = node_is_ready(store_node(core->store, c->host->node_id));
 
-    if (!node_is_ready(store_node(core->store, c->host->node_id)))
-        return err_set(e, ERR_PRECONDITION, "volume %.100s comes back only when node %s is ready",
-                       volume_name(owner), c->host->hostname);
-    if (c->in_engine && !can_take_in_place(core->store, v, owner, c))
-        return err_set(
-            e, ERR_PRECONDITION, "volume %.100s comes back only when node %s has set it aside%s%s",
-            volume_name(owner), c->host->hostname, c->error[0] != '\0' ? ": " : "", c->error);
+    if (!is_ready || (c->in_engine && !can_take_in_place(core->store, v, owner, c)))
+        return err_set(e, ERR_PRECONDITION, "volume %.100s comes back only when node %s %s",
+                       volume_name(owner), c->host->hostname,
+                       is_ready ? "has set it aside" : "is ready");
     if (volume_moving(v) != NULL)
         return err_set(e, ERR_PRECONDITION,
                        "the replicas with volume %.64s have changed their nodes; take the project "

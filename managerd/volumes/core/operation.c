@@ -111,7 +111,8 @@ void operation_want_steps(struct run *r, const Skep__Volume *v)
             of_copy.identity = volume_copy_get(v, op->copy_id)->identity;
             of_copy.generation = volume_copy_get(v, op->copy_id)->generation;
             /* `volume undelete` may have come before the host could set the data aside. */
-            if (volume_copy_get(v, op->copy_id)->deletion != NULL && op->aside_id[0] == '\0')
+            if (volume_copy_get(v, op->copy_id)->deletion != NULL && op->aside_id[0] == '\0' &&
+                level_of_node(store_node(r->env->store, op->target->node_id)) >= LEVEL_8)
                 step.aside_id = op->copy_id;
         }
         steps_want(r->m->steps, op->target->node_id, &step);
@@ -258,7 +259,9 @@ static void give_up(struct run *r, Skep__Volume *draft, const char *error)
     const struct store *s = r->env->store;
 
     if (copy != NULL) {
-        copy->in_engine |= op->phase == VOLUME_PHASE(ACTIVATING) && op->aside_id[0] == '\0';
+        /* `volume undelete` may have canceled the step that was to set deleted data aside. */
+        copy->in_engine |= (op->phase == VOLUME_PHASE(ACTIVATING) || copy->deletion != NULL) &&
+                           op->aside_id[0] == '\0';
         if (copy->role == VOLUME_ROLE(INCOMING))
             discard_copy(copy);
     }

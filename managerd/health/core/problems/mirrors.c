@@ -248,12 +248,12 @@ static void find_in_size(struct scan *s, const Skep__Mirror *m)
     Skep__Problem *p = scan_report(
         s, PROBLEM_MIRROR_FILLING,
         m->free_bytes == 0 || (lacks_inodes && m->free_inodes == 0) ? "is full" : "is nearly full",
-        "It has %s free of %s%s%s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
-        bytes_text(s, m->size_bytes),
+        "It has %s free of %s%s. Delete data (see also 'ctl volume ls --deleted'), or raise the "
+        "size %s",
+        bytes_text(s, m->free_bytes), bytes_text(s, m->size_bytes),
         lacks_inodes
             ? arena_printf(s->arena, ", and inodes for only %" PRIu64 " more files", m->free_inodes)
             : "",
-        advice_on_deleted(s, m->id, NULL),
         m->stack[0] != '\0'
             ? "under x-skep in its file, and deploy that"
             : arena_printf(s->arena, "with 'ctl service update --volume-mirror SIZE %s'", s->name));

@@ -48,8 +48,8 @@ static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
 
     if (d->disk_full[0] != '\0')
         scan_report(s, PROBLEM_NODE_DISK_FULL, "takes no new tasks",
-                    "%s%s. Run 'docker system df' on it", d->disk_full,
-                    advice_on_deleted(s, "", s->id));
+                    "%s. Run 'docker system df' on it, and 'ctl volume ls --deleted'",
+                    d->disk_full);
     if (d->degraded[0] != '\0' && strcmp(d->degraded, d->disk_full) != 0)
         few_add(&faults, d->degraded);
     else if (d->engine_down)

@@ -94,9 +94,6 @@ bool node_is_retired(const Skep__Node *node);
 bool host_is_unheard(const struct scan *s, const char *node_id);
 /* Returns a colon and the advice for a host that runs although its agent is silent, or "". */
 const char *advice_on_agent(const struct scan *s, const Skep__Node *node);
-/* Returns a period and a sentence on the deleted data that is kept on a mirror, or else on a node's
- * own disk; or "". */
-const char *advice_on_deleted(const struct scan *s, const char *mirror_id, const char *node_id);
 /* Returns NULL if the leader has none from this node. */
 const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id);
 /* Tells whether find_in_backups() would leave this problem out, although it may go on. */

@@ -10,7 +10,6 @@
 #include "managerd/model/volume_advice.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
-#include "managerd/store/each.h"
 #include "managerd/volumes/core/plan.h"
 
 #define FIRST_STANDBY_NS (15 * MINUTE_NS)
@@ -149,21 +148,6 @@ static void find_in_left(struct scan *s, const Skep__Volume *v)
                     v->holder->hostname, s->name, v->holder->hostname);
         return;
     }
-}
-
-const char *advice_on_deleted(const struct scan *s, const char *mirror_id, const char *node_id)
-{
-    EACH_OBJECT (Skep__Volume, v, s->store, SKEP__KIND__KIND_VOLUME) {
-        for (size_t i = 0; i < v->n_copies; i++) {
-            const Skep__VolumeCopy *c = v->copies[i];
-
-            if (c->kept_until != 0 && volume_copy_exists(c) &&
-                strcmp(c->mirror_id, mirror_id) == 0 &&
-                (node_id == NULL || strcmp(c->host->node_id, node_id) == 0))
-                return ". It keeps deleted volumes, which 'ctl volume prune --deleted' frees";
-        }
-    }
-    return "";
 }
 
 /* The record of a removed volume stays until the hosts have deleted its copies. */

@@ -4,7 +4,6 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/unheard.h"
 #include "managerd/model/volume_advice.h"
-#include "managerd/model/volume_identity.h"
 #include "managerd/tasks/core/scheduler/volumes.h"
 #include "managerd/model/mirrors.h"
 
@@ -58,7 +57,7 @@ static char *node_words(struct arena *a, const struct scheduler *s, const struct
 
 char *volume_words_not_aside(struct arena *a, const Skep__Volume *v, const Skep__VolumeCopy *c)
 {
-    if (c == NULL || c->error[0] == '\0')
+    if (c->error[0] == '\0')
         return NULL;
     return arena_printf(a, "node %s cannot set the former data of volume %s aside: %s%s",
                         c->host->hostname, volume_name(v), c->error,
@@ -71,13 +70,10 @@ char *volume_words_blocked(struct arena *a, const struct scheduler *s, const str
                            const Skep__Volume *v)
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
-    char *stuck = volume_words_not_aside(a, v, volume_copy_in_engine(v, v->holder->node_id));
 
     if (volume_moving(v) != NULL)
         return arena_printf(
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
-    if (volume_is_deleted(v) && stuck != NULL)
-        return stuck;
     if (volume_is_missing(v))
         return arena_printf(a, "volume %s %s %s; mount its disk there, or %s", name,
                             volume_loss_text(v->loss), host, volume_advice(a, s->store, v, 0));

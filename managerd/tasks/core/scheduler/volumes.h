@@ -49,7 +49,7 @@ char *volume_words_blocked(struct arena *a, const struct scheduler *s, const str
 char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other);
 /* The task was created for another node than v's. */
 char *volume_words_bound(struct arena *a, const Skep__Volume *v);
-/* Says why the host of c cannot set it aside. Returns NULL if c is NULL, or no step has failed. */
+/* Says why the host of c cannot set it aside. Returns NULL if no step has failed. */
 char *volume_words_not_aside(struct arena *a, const Skep__Volume *v, const Skep__VolumeCopy *c);
 /* The task could only run beside another replica that writes to v. */
 char *volume_words_one_writer(struct arena *a, const Skep__Volume *v);

@@ -498,7 +498,7 @@ static const struct {
     bool stays;
 } removals[] = {
     { OURS, 5, THEIRS " 5 0 db", true },   { OURS, 5, OURS " 8 0 db", true },
-    { OURS, 5, "- 0 0 other", true },      { OURS, 5, OURS " 7 0 db", false },
+    { OURS, 5, "- 0 0 other", false },     { OURS, 5, OURS " 7 0 db", false },
     { OURS, 5, OURS " 1 0 db", false },    { OURS, 5, OURS " 5 0 other", false },
     { OURS, 0, OURS " 8 0 db", false },    { OURS, 5, "- 0 0 db", false },
     { "", 0, THEIRS " 8 0 other", false }, { OURS, 5, "damaged", false },
@@ -514,7 +514,7 @@ TEST_LOOP(only_the_copy_that_the_leader_means_is_deleted, 0, ARRAY_LEN(removals)
     b.expected = &mark;
     sh("mkdir -p " WHOLE "; echo 1 %s >" WHOLE "/../skep-identity", removals[_i].found);
     if (removals[_i].stays) {
-        fails(run(&b, ACTION(REMOVE_COPY), "c1"), "other or later data", false);
+        fails(run(&b, ACTION(REMOVE_COPY), "c1"), "other data than", false);
         sh("mv b/skep-copies/c1/whole b/skep-copies/c1/partial");
     }
     succeeds(run(&b, ACTION(REMOVE_COPY), "c1"));

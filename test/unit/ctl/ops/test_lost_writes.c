@@ -109,6 +109,27 @@ TEST(a_command_says_first_which_writes_it_gives_up)
     }
 }
 
+/* The fake manager accepts the prune, and leaves the copy as it is. */
+TEST_LOOP(a_prune_fails_only_on_the_word_of_a_ready_host, 0, 2)
+{
+    const bool is_ready = _i == 0;
+    struct fake k = { 0 };
+
+    fake_fill(&k);
+    add(&k, "cluster.feature_level=8", "cluster.spec.annotations.name=c");
+    add(&k, is_ready ? "node.status.state=NODE_READY" : "node.status.state=NODE_DOWN",
+        "node.id=w2 node.spec.annotations.name=w2");
+    add(&k, "volume.id=data volume.spec.annotations.name=data volume.holder.node_id=w1",
+        COPY("MOVED_AWAY") " volume.copies[0].removing=true volume.copies[0].error=stuck");
+    struct result r = fake_run(&k, (const char *const[]){ "volume", "prune", "-f", NULL });
+
+    ck_assert_msg(r.status == is_ready && (strstr(r.err, "stuck") != NULL) == is_ready, "%s",
+                  r.err);
+    ck_assert_str_eq(r.out, is_ready ? "" : "Deleted Copies:\ndata on w2\n");
+    result_free(&r);
+    fake_deinit(&k);
+}
+
 TEST(the_help_names_the_loss_on_a_mirror)
 {
     const char *const commands[][4] = { { "volume", "--help" },

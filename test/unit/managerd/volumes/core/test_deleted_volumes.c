@@ -280,10 +280,51 @@ TEST(a_task_says_why_it_waits_for_a_full_mirror_until_a_prune)
     (void)down_with("data");
     up(MIRRORED);
     contains(newest_task("db")->status->error, "aside: no space left; 'ctl volume undelete'");
+    run_s(60); /* the pauses between attempts grow */
     ck_assert_int_eq(prune(true), 0);
-    run_s(40);
+    ck_assert_ptr_null(volume("data") != NULL ? volume_copy_in_engine(volume("data"), active())
+                                              : NULL);
+    run_s(10);
     ck_assert_uint_eq(count_copies(), 0);
     expect_at_rest(true);
+}
+
+TEST(data_that_was_never_set_aside_outlasts_a_failed_undelete)
+{
+    up(PLAIN);
+    const char *host = keep(volume("data")->holder->node_id);
+
+    full = true;
+    uint64_t writes = down_with("data");
+
+    up(PLAIN);
+    ck_assert_int_eq(try_undelete(0), 0);
+    world_node_connect(&w, host, false);
+    world_run_ms(&w, 2000);
+    ck_assert(volume("data")->operation == NULL && volume("data")->last_move->error[0] != '\0');
+    world_node_connect(&w, host, true);
+    returned_ms = w.now_ms;
+    full = false;
+    run_s(10);
+    undelete(0, writes);
+    expect_at_rest(false);
+}
+
+TEST_LOOP(only_an_agent_that_knows_it_is_told_that_the_data_may_be_in_place, 0, 2)
+{
+    Skep__VolumeStep **steps = NULL;
+
+    up(PLAIN);
+    const char *host = keep(volume("data")->holder->node_id);
+
+    (void)down_with("data");
+    up_elsewhere(PLAIN);
+    describe(host, _i == 0 ? "feature_level=7" : "feature_level=8");
+    ck_assert_int_eq(try_undelete(0), 0);
+    world_run_ms(&w, 2000); /* the tasks stop */
+    ck_assert_uint_eq(mover_steps(w.mover, host, &arena, &steps), 1);
+    ck_assert_int_eq(steps[0]->action, ACTION(ACTIVATE));
+    ck_assert_str_eq(steps[0]->aside_id, _i == 0 ? "" : steps[0]->copy_id);
 }
 
 TEST(a_move_takes_the_record_of_deleted_data_over)
