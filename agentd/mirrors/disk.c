@@ -292,6 +292,14 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
 
 /* ---- what others learn ---- */
 
+static bool lacks_inodes(const struct disk *d)
+{
+    CLEANUP_FREE char *path = mirrors_path(d->mirrors, d->mirror.s);
+    struct statvfs fs;
+
+    return statvfs(path, &fs) == 0 && fs.f_ffree < fs.f_files / 100;
+}
+
 static const char *error_of(struct disk *d, const struct side_facts *f, struct arena *a,
                             uint64_t now_ms, protobuf_c_boolean *ret_only_link)
 {
@@ -314,6 +322,8 @@ static const char *error_of(struct disk *d, const struct side_facts *f, struct a
         return "its disk has failed; the host's kernel log says how";
     if (awaits && (f->damaged || is_late))
         return "its file system is being checked and repaired; the tasks start when that has ended";
+    if (side_is_usable(f) && lacks_inodes(d))
+        return "it has no room for more files; delete some, or give the mirror a larger size";
     *ret_only_link = side_peer_is_silent(f);
     if (!*ret_only_link)
         return "";

@@ -156,9 +156,9 @@ static void repair(void)
     UNTIL(status(a)->error[0] == '\0');
     pass("worse damage is reported, and the advice repairs it");
     SH("cd %s; mkdir many; i=0; while true >many/$i; do i=$((i + 1)); done 2>/dev/null", root);
-    UNTIL(status(a)->used_inodes > 0 && status(a)->free_inodes == 0);
+    UNTIL(reports("more files"));
     SH("rm -r %s/many", root);
-    UNTIL(status(a)->free_inodes > 0);
+    UNTIL(status(a)->error[0] == '\0');
     start_writer();
     pass("a file system without free inodes is reported");
 }
