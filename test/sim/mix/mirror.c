@@ -377,10 +377,9 @@ static size_t count_disks(const struct life *l, unsigned host)
     for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;)
         sides += mirror_side_on(m, node) != NULL;
     /* "A host that was removed with `--force`, or while it was down, keeps its copies"
-     * (docs/how-to/rescue-a-mirror.md). */
-    if (strcmp(node, life_host(host)) != 0)
-        return MIN(disks, sides);
-    return disks;
+     * (docs/how-to/rescue-a-mirror.md). After a restore, "a mirror's disk that the backup does not
+     * know can stay on its host unused" (docs/reference/volumes.md). */
+    return l->restored || strcmp(node, life_host(host)) != 0 ? MIN(disks, sides) : disks;
 }
 
 int mix_mirror_settled(struct life *l, struct err *e)
