@@ -88,6 +88,21 @@ static void on_failover(struct disks *d, const Skep__Volume *v)
     data_truth(&d->data, name)->last_write = now->content.last_write;
 }
 
+static void note_forgotten(struct disks *d, const Skep__Volume *before, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < before->n_copies; i++) {
+        const Skep__VolumeCopy *c = before->copies[i];
+
+        if (store_node(d->world->store, c->host->node_id) != NULL ||
+            (v != NULL && volume_copy_get(v, c->id) != NULL))
+            continue;
+        struct folder *f = disks_folder(d, c->host->node_id, volume_name(before), c->id);
+
+        if (f != NULL)
+            f->forgotten = true;
+    }
+}
+
 void disks_on_event(void *disks, const struct store_event *ev)
 {
     struct disks *d = disks;
@@ -95,6 +110,8 @@ void disks_on_event(void *disks, const struct store_event *ev)
     const Skep__Volume *v = (const Skep__Volume *)ev->after;
 
     disk_mirrors_on_event(d, ev);
+    if (ev->kind == SKEP__KIND__KIND_VOLUME && before != NULL)
+        note_forgotten(d, before, v);
     if (ev->kind != SKEP__KIND__KIND_VOLUME || before == NULL || v == NULL ||
         before->operation == NULL || v->operation != NULL ||
         volume_is_change_of_sides(before->operation) || is_of_further_replica(d->world->store, v))
@@ -174,6 +191,16 @@ static bool is_removed(const struct disks *d, const Skep__VolumeHost *host)
     return store_node(d->world->store, host->node_id) == NULL;
 }
 
+/* A removed node "keeps volumes" (docs/reference/nodes.md), and nobody can tell it to delete a
+ * copy. When its host joins again, the copy gets a record only if it has the volume's identity. */
+static bool stays_forgotten(const struct disks *d, const struct folder *f)
+{
+    const Skep__Volume *v = disks_claimed(d, f->volume);
+
+    return f->forgotten &&
+           (v == NULL || strcmp(volume_mark_of(v).identity, f->content.identity.s) != 0);
+}
+
 static void check_holder(struct disks *d, const Skep__Volume *v)
 {
     const char *name = volume_name(v);
@@ -227,7 +254,7 @@ const char *disks_settled(struct disks *d, bool after_accident)
             /* "An unfinished copy stays on its host if a snapshot, a clone or restored managers
              * have parted it from its record" (docs/reference/volumes.md, "Limits"). */
             if (f->volume[0] != '\0' && !is_recorded(d, node_id, f) &&
-                !(after_accident && f->incomplete))
+                !(after_accident && (f->incomplete || stays_forgotten(d, f))))
                 data_broken(&d->data, "n%zu has %s %s without a record", i, f->volume, f->copy.s);
         }
     }
