@@ -215,6 +215,8 @@ void disk_mirrors_on_event(struct disks *d, const struct store_event *ev)
 {
     if (d->drbd != NULL && ev->kind == SKEP__KIND__KIND_NODE && ev->after != NULL)
         follow_agent(d, disks_host(d, object_id(ev->after)));
+    if (d->drbd != NULL && ev->kind == SKEP__KIND__KIND_MIRROR && ev->after == NULL)
+        drbd_note_removal(d->drbd, object_id(ev->before));
 }
 
 void disk_mirrors_power_off(struct disks *d, struct disk_host *h)

@@ -258,6 +258,26 @@ void drbd_wipe(struct drbd *d, size_t host)
     mirror_agent_forget(d, k);
 }
 
+void drbd_note_removal(struct drbd *d, const char *mirror_id)
+{
+    truth_of(d, mirror_id)->removed = true;
+}
+
+bool drbd_delete_leftover(struct drbd *d, size_t host, const char *mirror_id)
+{
+    bool found = false;
+
+    EACH_DISK(k, &d->hosts[host])
+    {
+        if (strcmp(k->mirror.s, mirror_id) != 0 || !truth_of(d, mirror_id)->removed)
+            continue;
+        clear(&d->hosts[host].history);
+        mirror_agent_forget(d, k);
+        found = d->stirred = true;
+    }
+    return found;
+}
+
 void drbd_lose_disks(struct drbd *d, size_t host)
 {
     d->stirred = true;

@@ -58,6 +58,10 @@ void drbd_set_link(struct drbd *d, size_t host, bool works);
 void drbd_lose_disks(struct drbd *d, size_t host);
 /* Loses the stored assignments too. */
 void drbd_wipe(struct drbd *d, size_t host);
+/* Notes that the managers have removed the mirror. Restored ones may not know that. */
+void drbd_note_removal(struct drbd *d, const char *mirror_id);
+/* Deletes the host's folder of such a mirror by hand. Returns whether there was one. */
+bool drbd_delete_leftover(struct drbd *d, size_t host, const char *mirror_id);
 /* Returns a block that the caller may change behind DRBD's back, or NULL without such a disk. */
 struct sim_block *drbd_block(struct drbd *d, size_t host, const char *mirror_id);
 /* Makes the host keep its mirrors mounted whatever it is told, or ends that. */

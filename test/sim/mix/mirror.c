@@ -283,6 +283,28 @@ static const Skep__MirrorSide *choose_side(struct life *l, const Skep__Mirror *m
     return other != NULL && life_one_in(l, 2) ? other : mirror_active_side(m);
 }
 
+/* Restored managers take a deleted mirror's leftover disk for a mirror that lacks its current copy.
+ * "Delete that folder and reboot" (docs/reference/volumes.md, "Limits"). */
+static bool delete_leftovers(struct life *l, const char *mirror_id)
+{
+    const Skep__Mirror *m = mirrors_get(l->world.store, mirror_id);
+    const bool waits = m != NULL && m->in_doubt;
+    bool found = false;
+
+    for (unsigned i = 0; waits && i < DISKS_HOSTS; i++) {
+        const char *node = disks_node(l->disks, life_host(i));
+
+        if (!drbd_delete_leftover(l->mirror.drbd, i, mirror_id))
+            continue;
+        life_tell(l, "delete the leftover disk on %s, and reboot it", node);
+        l->disturbed_ms = l->world.now_ms;
+        disks_power_off(l->disks, node);
+        world_node_connect(&l->world, node, true);
+        found = true;
+    }
+    return found;
+}
+
 /* Only the operator knows that a disk will not come back. */
 static void give_up_host(struct life *l, const char *mirror_id)
 {
@@ -290,7 +312,7 @@ static void give_up_host(struct life *l, const char *mirror_id)
     char host[64];
 
     if (advice == NULL || sscanf(advice, "run 'ctl node rm --force %63[^']", host) != 1 ||
-        drbd_has_all(l->mirror.drbd, mirror_id))
+        delete_leftovers(l, mirror_id) || drbd_has_all(l->mirror.drbd, mirror_id))
         return;
     life_tell(l, "remove %s, and let it join again", host);
     l->disturbed_ms = l->world.now_ms;
