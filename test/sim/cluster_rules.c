@@ -343,12 +343,14 @@ static int check_job(const struct world *w, const Skep__Service *s, struct err *
 }
 
 /* Places of a rolling update that are taken by tasks on their way up. Not of global services: a
- * paused node's place is given to another, and then it may come back. */
+ * paused node's place is given to another, and then it may come back. Only a new task is judged,
+ * because "a late task keeps trying to start" (docs/reference/updates.md) without its place. */
 static int check_parallelism(const struct world *w, const Skep__Service *s, struct err *e)
 {
     /* Which of the two it is may change with the status, under the same version. */
     uint64_t forth = s->spec->update->parallelism, back = s->spec->rollback->parallelism;
     uint64_t starting = 0;
+    bool has_new = false;
     struct store_iter it;
 
     for (const Skep__Task *t = store_service_tasks(w->store, s->id, &it); t != NULL;
@@ -371,12 +373,13 @@ static int check_parallelism(const struct world *w, const Skep__Service *s, stru
              node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE))
             continue;
         starting++;
+        has_new |= t->meta->updated_at == t->meta->created_at;
     }
     /* A failed release leaves all at once, if that stops no task early. */
     if (update_reason(s->update_status) == REASON(RELEASE_FAILED) &&
         s->spec->rollback->order != SKEP__UPDATE_ORDER__ORDER_STOP_FIRST)
         return 0;
-    if (forth > 0 && back > 0 && starting > MAX(forth, back))
+    if (has_new && forth > 0 && back > 0 && starting > MAX(forth, back))
         return broken(w, e, "O2: more updated at once than parallelism", s->id);
     return 0;
 }
