@@ -14,6 +14,7 @@
 #include "managerd/consensus/zone_file.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 #include "test/sim/cluster_disks_internal.h"
@@ -89,12 +90,13 @@ static bool is_comparable(struct life *l, const char *lost)
     }
     EACH_OBJECT (Skep__Mirror, m, w->store, SKEP__KIND__KIND_MIRROR) {
         for (size_t i = 0; i < m->n_sides; i++) {
-            if (!mirror_side_is_current(m->sides[i]) &&
+            if (!(mirror_side_is_current(m->sides[i]) && m->sides[i]->whole) &&
                 is_ready(store_node(w->store, m->sides[i]->node_id)))
                 return false;
         }
     }
-    return !has_hidden_fault(l, lost);
+    /* A plan assumes that "nothing else changes", but a restore stops and starts services. */
+    return restore_under_way(w->store) == NULL && !has_hidden_fault(l, lost);
 }
 
 static void on_event(void *ctx, const struct store_event *ev)

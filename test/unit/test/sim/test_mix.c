@@ -225,6 +225,24 @@ TEST(a_removed_node_keeps_a_pruned_copy_of_other_data)
     ck_assert_str_eq(mix_run_releases(61053103, NULL).broken, "");
 }
 
+TEST(a_mirror_that_a_leftover_disk_has_brought_back_goes_with_that_disk)
+{
+    ck_assert_str_eq(mix_run_mirrors(61021041, NULL).broken, "");
+}
+
+TEST_LOOP(a_late_task_gets_a_node_beside_the_next_one, 0, 2)
+{
+    ck_assert_str_eq(mix_run_mirrors(_i == 0 ? 9100093 : 61011087, NULL).broken, "");
+}
+
+/* A current side has yet to report that it is whole, or a restore is running. */
+TEST(what_if_is_not_compared_during_another_change)
+{
+    ck_assert_str_eq(mix_run_releases(61003236, NULL).broken, "");
+    ck_assert_str_eq(mix_run_unfit(61012200, NULL).broken, "");
+    ck_assert_str_eq(mix_run_mirrors(5000822, NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
