@@ -235,6 +235,11 @@ TEST_LOOP(a_late_task_gets_a_node_beside_the_next_one, 0, 2)
     ck_assert_str_eq(mix_run_mirrors(_i == 0 ? 9100093 : 61011087, NULL).broken, "");
 }
 
+TEST(what_if_lets_an_update_miss_its_deadline_after_a_failover)
+{
+    ck_assert_str_eq(mix_run_mirrors(61031489, NULL).broken, "");
+}
+
 /* A current side has yet to report that it is whole, or a restore is running. */
 TEST(what_if_is_not_compared_during_another_change)
 {

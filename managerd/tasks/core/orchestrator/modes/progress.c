@@ -49,16 +49,17 @@ static bool unplaced(struct pass *p, const struct rollout *r, const Skep__Task *
 
     if (task_is_assigned(t) || !task_is_wanted(t))
         return false;
-    if (volume_moves_for(p->env->store, t)) {
-        if (!p->env->no_scheduled_runs) /* a plan would poll a stalled move without end */
-            p->wake_ms = MIN(p->wake_ms, p->env->now_ms + ORCHESTRATOR_UNPLACED_MS);
-        return false;
-    }
-    if (r->config->progress_deadline != 0)
-        return deadline_missed(p, r->config, t);
     /* Each by itself: of two times by different clocks the later one says nothing. */
-    return pass_waited(p, t->meta->created_at, wait) &&
-           (status == NULL || pass_waited(p, status->started_at, wait));
+    bool late = r->config->progress_deadline != 0
+                    ? deadline_missed(p, r->config, t)
+                    : pass_waited(p, t->meta->created_at, wait) &&
+                          (status == NULL || pass_waited(p, status->started_at, wait));
+
+    if (!late || !volume_moves_for(p->env->store, t))
+        return late;
+    if (!p->env->no_scheduled_runs) /* a plan would poll a stalled move without end */
+        p->wake_ms = MIN(p->wake_ms, p->env->now_ms + ORCHESTRATOR_UNPLACED_MS);
+    return false;
 }
 
 /* Returns the newest task that the update made. */
