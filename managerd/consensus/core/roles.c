@@ -259,13 +259,22 @@ void roles_new_generation(const struct store *s, uint64_t generation, const char
     for (o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL; o = store_next(s, o)) {
         Skep__Node node = *(const Skep__Node *)o;
         Skep__NodeSpec spec = *node.spec;
+        Skep__NodeDescription d;
+        const bool lacked = node.description != NULL && node.description->mirrors != NULL &&
+                            node.description->mirrors->lack[0] != '\0';
 
+        if (lacked) { /* it may hold mirrors by now, so they wait until its agent says otherwise */
+            d = *node.description;
+            d.mirrors = NULL;
+            node.description = &d;
+        }
         if (strcmp(node.id, own_id) != 0 && spec.desired_role == SKEP__NODE_ROLE__ROLE_MANAGER) {
             spec.desired_role = SKEP__NODE_ROLE__ROLE_WORKER;
             node.spec = &spec;
             node.role = SKEP__NODE_ROLE__ROLE_WORKER;
             node.manager = NULL;
-        } else if (node.fitness == NULL || node.fitness->fault == SKEP__HOST_CHECK__KIND__NONE) {
+        } else if (!lacked &&
+                   (node.fitness == NULL || node.fitness->fault == SKEP__HOST_CHECK__KIND__NONE)) {
             continue;
         }
         node.fitness = NULL; /* a verdict from a backup must move nothing */

@@ -122,11 +122,13 @@ static bool has_confirmed(const struct look *l, const Skep__MirrorSide *side)
     return !is_ahead(l, side);
 }
 
+/* The support is unknown while an agent starts, and after a restore if the backup had a lack. */
 bool doubt_awaits(const Skep__Node *node)
 {
     const Skep__NodeDescription *d = node->description;
 
-    return d != NULL && d->mirrors != NULL && d->mirrors->lack[0] == '\0';
+    return d != NULL &&
+           (d->mirrors != NULL ? d->mirrors->lack[0] == '\0' : level_of_node(node) >= LEVEL_6);
 }
 
 static bool all_have_reported(const struct look *l)

@@ -1,4 +1,5 @@
 /* A mirror's former side stays until its successor is current, and a failover can take it. */
+#include "managerd/consensus/core/roles.h"
 #include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
 
 /* The mirror goes from n0 and n1 to n0 and n2, whose link does not work yet. */
@@ -132,4 +133,61 @@ TEST(restored_managers_offer_none_that_may_have_been_deleted)
     run_ms(30000);
     refused(fail_over(""), "no host that is ready has a whole copy");
     ck_assert_int_lt(fail_over("n1"), 0);
+}
+
+static void describe_holders(Skep__MirrorSupport *support)
+{
+    for (size_t i = 0; i < ARRAY_LEN(nodes); i += 2) {
+        Skep__Node *node = copy_of(&store_node(w->store, nodes[i])->base);
+
+        node->description->mirrors = support;
+        put(&node->base);
+    }
+}
+
+/* The backup has the mirror without sides, or on n1 alone. It has gone on to n0 and n2, which
+ * lacked DRBD at that time, or whose agents have just started and have yet to look. */
+TEST_LOOP(restored_managers_wait_for_hosts_that_may_have_got_a_disk_since, 0, 4)
+{
+    Skep__Mirror *backup = copy_of(&mirror()->base);
+    Skep__MirrorSupport *able = copy_of(&store_node(w->store, "n0")->description->mirrors->base);
+    Skep__MirrorSupport unable = *able;
+
+    drbd_set_link(d, 2, true);
+    run_ms(20000);
+    const char *disk = arena_strdup(&arena, mirror_active_side(mirror())->disk_id);
+
+    backup->sides[0] = backup->former_sides[0];
+    backup->sides[0]->state = MIRROR_STATE(CURRENT);
+    backup->n_former_sides = 0;
+    backup->formatted = _i >= 2;
+    backup->n_sides = backup->epoch = backup->formatted;
+    backup->active_node_id = (char *)(backup->formatted ? "n1" : "");
+    backup->wished_node_id = (char *)"";
+    unable.lack = (char *)"the kernel's module drbd is not loaded";
+    power(0, false);
+    power(2, false);
+    describe_holders(_i % 2 == 0 ? &unable : NULL);
+    restore(backup);
+    roles_new_generation(w->store, 2, "n1", w->tx);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    run_ms(10000);
+    ck_assert(mirror()->in_doubt);
+    describe_holders(able);
+    power(0, true);
+    power(2, true);
+    run_ms(60000);
+    expect_safe("n2", "n0");
+    ck_assert_str_eq(mirror_active_side(mirror())->disk_id, disk);
+}
+
+/* The host has the disk, or has neither that nor a record of it. */
+TEST_LOOP(an_older_agent_deletes_it_at_once, 0, 2)
+{
+    if (_i == 1)
+        drbd_wipe(d, 1);
+    drbd_start_agent(d, 1, true);
+    run_ms(10000);
+    ck_assert_uint_eq(drbd_disk_count(d, 1), 0);
+    ck_assert_uint_eq(mirror()->n_former_sides, 0);
 }
