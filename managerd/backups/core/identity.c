@@ -217,6 +217,17 @@ static bool may_be_former(const struct identifier *d, const Skep__BackupSnapshot
     return false;
 }
 
+/* A volume that was restored under another name and then left behind may have an older state. Its
+ * backups must not push out the last one of the original. */
+static bool is_idle_twin(const struct identifier *d, const Skep__BackupSnapshot *base,
+                         const Skep__BackupSnapshot *s)
+{
+    const Skep__BackupSnapshot *last = newest(d, base, SAME_IDENTITY);
+
+    return s->item->type == ITEM(VOLUME) && s->item->target[0] == '\0' && last != NULL &&
+           !same(last->item->name, s->item->name);
+}
+
 /* Tells whether `compose up` has replaced the data on purpose. A file that it sends to a database
  * does not explain an empty dump. */
 static bool was_sent(const Skep__BackupSnapshot *before, const Skep__BackupSnapshot *s)
@@ -244,7 +255,7 @@ static const Skep__BackupSnapshot *identify(struct arena *a, const struct identi
         base != NULL && !(s->item->disposable ? has_lost_writer(base, s)
                                               : backup_has_shrunk(base, s->size_bytes, s->files));
 
-    if (continues && !may_be_former(d, base))
+    if (continues && !may_be_former(d, base) && !is_idle_twin(d, base, s))
         s->identity = base->identity;
     else
         s->identity = backup_new_identity(a, d->job->manifest->run_id, s->item->path);

@@ -97,6 +97,23 @@ TEST(a_restore_continues_the_identity)
     ck_assert_str_eq(back_up(shelf_item("db", "copy", BIG)), first);
 }
 
+TEST_LOOP(restored_data_under_another_name_continues_only_if_it_is_used, 0, 2)
+{
+    const char *first = back_up(mounted("old", "m1"));
+    Skep__BackupSnapshot *restored = shelf_catalog()->snapshots[0];
+    Skep__BackupSnapshot *s = mounted("new", "copy");
+
+    (void)back_up(mounted("old", "m1"));
+    s->item->target = shelf_str(_i == 0 ? "" : "/data");
+    s->restore_id = restored->restore_id = restored->source = s->source;
+    shelf_upload(SHELF_ITEMS(s));
+    LIST_ADD(&shelf.arena, shelf.job->n_snapshots, shelf.job->snapshots, restored);
+    shelf_complete();
+    ck_assert_int_eq(strcmp(shelf.manifest->snapshots[0]->identity, first) == 0, _i);
+    ck_assert_int_eq(backup_find_last(&shelf.arena, shelf_catalog())[1], !_i);
+    ck_assert_str_eq(former(), "");
+}
+
 /* The service has a new volume, whether or not its operator has loaded the dump. */
 TEST_LOOP(after_a_recovery_a_much_smaller_dump_is_other_data, 0, 2)
 {
