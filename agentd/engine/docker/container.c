@@ -417,7 +417,8 @@ int container_parse_inspect(const struct engine_response *r, const char *ref,
     f.log_unbounded = is_unbounded(docker_json_get(docker_json_get(o, "HostConfig"), "LogConfig"));
     f.tty = docker_json_bool(config, "Tty");
     plain_format(f.error, sizeof(f.error), "%s", docker_json_str(state, "Error"));
-    f.start_failed = f.error[0] != '\0';
+    /* An interrupted removal leaves a container dead, and the engine refuses to start it. */
+    f.start_failed = f.error[0] != '\0' || docker_json_bool(state, "Dead");
     f.start_stamp = hash_str(docker_json_str(state, "StartedAt"), 0) | 1;
     if (text_parse_time(docker_json_str(state, "StartedAt"), &f.started_at_ns, NULL) < 0)
         f.started_at_ns = 0; /* It was never started. */

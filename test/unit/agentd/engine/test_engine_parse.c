@@ -188,6 +188,17 @@ TEST(inspect_tells_the_start_and_whether_the_engine_has_a_verdict)
     ck_assert(f.started_at_ns == 0 && !f.checks.undecided);
 }
 
+TEST(a_dead_container_cannot_be_started_again)
+{
+    const struct engine_response r = answer(
+        200, "{\"Id\":\"" ID "\",\"State\":{\"Status\":\"dead\",\"Dead\":true,\"Error\":\"\"}}");
+    struct container_facts f;
+    struct container_identity who;
+
+    ck_assert_int_eq(container_parse_inspect(&r, ID, &f, &who, NULL), 0);
+    ck_assert(f.phase == CONTAINER_EXITED && f.start_failed);
+}
+
 TEST(unhealthy_says_why)
 {
     static const char *const outputs[][2] = {
