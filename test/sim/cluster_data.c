@@ -155,7 +155,7 @@ static bool disk_has(const struct data *m, const struct disk *disk, const char *
 
 void data_replace(struct data *m, struct folder *f, struct content with)
 {
-    enum { PROOF_MS = 3000 };
+    enum { PROOF_MS = 3000, DAY_MS = 24 * 3600 * 1000 };
     const struct truth *t = data_truth(m, f->volume);
     size_t write = f->content.last_write;
     bool harmless = m->trusting || write <= t->given_up || includes(m, with.last_write, write);
@@ -163,6 +163,9 @@ void data_replace(struct data *m, struct folder *f, struct content with)
     /* "A host that loses its data in the seconds after that proof is noticed too late"
      * (docs/reference/volumes.md). */
     harmless |= t->proven_ms + PROOF_MS > m->now_ms && includes(m, t->proven, write);
+    /* "Otherwise the copy is set aside for a day [...]. It stays longer while the volume is out of
+     * reach" (the same page). */
+    harmless |= f->spared_ms != 0 && t->proven_ms >= f->spared_ms + DAY_MS;
     f->content = with;
     for (size_t i = 0; i < m->named_count && !harmless; i++)
         harmless = id_equal(&m->named[i], &f->copy);

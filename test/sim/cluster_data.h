@@ -4,7 +4,8 @@
  *      no data of another replica or from elsewhere;
  *   V2 a volume's containers run on one host, apart from a host that was failed over from;
  *   V3 a failover goes back no further than the time that it reports;
- *   V4 no step destroys writes that no other folder has, unless a command has named that copy. */
+ *   V4 no step destroys writes that no other folder has, unless a command has named that copy,
+ *      or the gate has set it aside for a day. */
 #ifndef SKEP_TEST_SIM_CLUSTER_DATA_H
 #define SKEP_TEST_SIM_CLUSTER_DATA_H
 
@@ -47,6 +48,7 @@ struct folder {
     bool left;        /* containers may write to it although the volume is elsewhere */
     bool other_inode; /* than its mark names */
     int64_t marked_at;
+    uint64_t spared_ms; /* when the gate has set it aside for a day; 0: it has not */
     struct content content;
 };
 

@@ -103,6 +103,17 @@ static void note_forgotten(struct disks *d, const Skep__Volume *before, const Sk
     }
 }
 
+static void note_spared(struct disks *d, const Skep__Volume *v)
+{
+    for (size_t i = 0; i < v->n_copies; i++) {
+        const Skep__VolumeCopy *c = v->copies[i];
+        struct folder *f = disks_folder(d, c->host->node_id, volume_name(v), c->id);
+
+        if (f != NULL && (c->spared_until == 0 || f->spared_ms == 0))
+            f->spared_ms = c->spared_until != 0 ? d->world->now_ms : 0;
+    }
+}
+
 void disks_on_event(void *disks, const struct store_event *ev)
 {
     struct disks *d = disks;
@@ -112,6 +123,8 @@ void disks_on_event(void *disks, const struct store_event *ev)
     disk_mirrors_on_event(d, ev);
     if (ev->kind == SKEP__KIND__KIND_VOLUME && before != NULL)
         note_forgotten(d, before, v);
+    if (ev->kind == SKEP__KIND__KIND_VOLUME && v != NULL)
+        note_spared(d, v);
     if (ev->kind != SKEP__KIND__KIND_VOLUME || before == NULL || v == NULL ||
         before->operation == NULL || v->operation != NULL ||
         volume_is_change_of_sides(before->operation) || is_of_further_replica(d->world->store, v))
