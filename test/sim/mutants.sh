@@ -22,10 +22,19 @@ mix() {
     done
 }
 
-# losses: runs all seeds, because a wrong decision may break other rules, and prints those that lose writes.
+# losses PROGRAM RANGE [OPTION]: prints the seeds that lose writes. A wrong decision may break other rules too.
 losses() {
-    $copy/build/release/mix --mirrors --seeds "1..${MIX_SEEDS:-1000}" -j"${JOBS:-2}" 2>&1 |
+    "$1" "${@:3}" --seeds "$2" -j"${JOBS:-2}" 2>&1 |
         grep -v 'deletes its whole copy' | sed -nE 's/^  seed ([0-9]+): (V[1-4]|M1):/seed \1 failed: \2:/p'
+}
+
+# own_loss [OPTION]: prints the first seed that loses writes, but not with GATE_OPEN alone.
+own_loss() {
+    local seed loss
+    for ((seed = 1; seed <= ${MIX_SEEDS:-1000}; seed++)); do
+        loss=$(losses $copy/build/release/mix "$seed..$seed" "$@")
+        [ -z "$loss" ] || [ -n "$(losses $copy/mix-open "$seed..$seed" "$@")" ] || { echo "$loss" && return; }
+    done
 }
 
 program_of() { if [[ $1 =~ ^(BACKUP|FLOATING|LOSS|MIRROR|PROJECT|RELEASE|WRONG)_ ]]; then echo mix; else echo sim; fi; }
@@ -51,6 +60,11 @@ if [ $# -eq 0 ]; then
     mix --releases || { echo "releases fail without a planted bug" && exit 1; }
 fi
 
+if [[ $# -eq 0 || " $*" == *" WRONG_"* ]]; then
+    files=$($plant plant GATE_OPEN $copy) && build mix && cp $copy/build/release/mix $copy/mix-open || exit 2
+    restore "$files"
+fi
+
 missed=0 found=0
 while read -r name text; do
     [ $# -eq 0 ] || [[ " $* " == *" $name "* ]] || continue
@@ -63,10 +77,11 @@ while read -r name text; do
     case $name in
     BACKUP_*) out=$(mix --months 2>&1) ;;
     WRONG_*)
-        out=$(losses)
+        [[ $files != *mirror* ]] || kind=(--mirrors) # which leaves few volumes with standby copies
+        out=$(losses $copy/build/release/mix "1..${MIX_SEEDS:-1000}" "${kind[@]}")
         [ -z "$out" ] || { echo "$name loses data: $out" && exit 1; }
         files+=" $($plant plant GATE_OPEN $copy)" && build mix || exit 2
-        out=$(losses)
+        out=$(own_loss "${kind[@]}")
         ;;
     MIRROR_*) out=$(mix --mirrors 2>&1) ;;
     RELEASE_*) out=$(mix --releases 2>&1) ;;
