@@ -50,6 +50,10 @@ static void take_mark(const struct store *s, struct arena *a, Skep__Volume *v, S
         /* The holder has had this generation, and must not be accepted with an earlier one. */
         volume_edit_mark(a, v)->generation = found->generation;
     }
+    /* A pass has completed unnoticed. Two such passes share a generation, so the time decides. */
+    if (same && c->role != ROLE(SUPERSEDED) && c->generation != 0 &&
+        found->generation > c->generation)
+        c->taken_at = MAX(c->taken_at, MIN(listed->taken_at, v->meta->updated_at));
     c->identity = found->identity;
     c->generation = credible ? found->generation : 0;
 }

@@ -249,6 +249,11 @@ TEST(what_if_is_not_compared_during_another_change)
     ck_assert_str_eq(mix_run_mirrors(5000822, NULL).broken, "");
 }
 
+TEST(a_failover_takes_the_later_of_two_passes_that_completed_unnoticed)
+{
+    ck_assert_str_eq(mix_run_releases(71011754, NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
