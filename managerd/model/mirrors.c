@@ -192,7 +192,8 @@ const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirr
 
         if (mirrors_can_take_over(s, m, side) &&
             (best == NULL || (node_is_ready(store_node(s, side->node_id)) &&
-                              !node_is_ready(store_node(s, best->node_id)))))
+                              (!node_is_ready(store_node(s, best->node_id)) ||
+                               mirrors_has_label(m, side->disk_id)))))
             best = side;
     }
     return best;
@@ -231,7 +232,7 @@ bool mirrors_has_label(const Skep__Mirror *m, const char *key)
     return find_label(m->spec->annotations, key) < m->spec->annotations->n_labels;
 }
 
-void mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bool on)
+Skep__KeyValue *mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bool on)
 {
     Skep__Annotations *an = draft->spec->annotations;
     size_t at = find_label(an, key);
@@ -242,6 +243,7 @@ void mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bo
         LIST_ADD(a, an->n_labels, an->labels, MESSAGE_NEW(a, key_value));
         an->labels[at]->key = (char *)key;
     }
+    return on ? an->labels[at] : NULL;
 }
 
 bool mirrors_may_hide_data(const struct store *s, const Skep__Mirror *m)

@@ -75,8 +75,8 @@ bool mirrors_is_short(const Skep__Mirror *m);
 #define MIRRORS_SHADOWS "skep.shadows"   /* the data of an earlier mirror of its name */
 
 bool mirrors_has_label(const Skep__Mirror *m, const char *key);
-/* The draft is a deep copy. */
-void mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bool on);
+/* The draft is a deep copy. Returns the label if it is on. */
+Skep__KeyValue *mirrors_set_label(struct arena *a, Skep__Mirror *draft, const char *key, bool on);
 /* Tells whether the mirror, which may be NULL, may have data that the store has no record of. */
 bool mirrors_may_hide_data(const struct store *s, const Skep__Mirror *m);
 

@@ -160,7 +160,8 @@ void truth_check(struct drbd *d, struct disk *k)
     note_refuge(d, k, m);
     if (side == NULL || is_in_doubt(d, m))
         return;
-    if (side->went_back != NULL && !k->past.set_back && !k->past.suspect)
+    if (side->went_back != NULL && !k->past.set_back && !k->past.suspect &&
+        !truth_of(d, m->id)->forked)
         fail(d, k, "is said to have gone back, but has not");
     if (!mirror_side_is_current(side) || !k->image.whole || side->went_back != NULL)
         return;
@@ -183,8 +184,10 @@ void truth_check(struct drbd *d, struct disk *k)
 
 const void *drbd_accept_loss(struct drbd *d, size_t host, const char *mirror_id)
 {
+    const Skep__Mirror *m = mirrors_get(d->w->store, mirror_id);
     const void *files = NULL;
 
+    truth_of(d, mirror_id)->forked |= m != NULL && is_in_doubt(d, m);
     EACH_HOST(h, d)
     {
         EACH_DISK(k, h)
@@ -192,8 +195,8 @@ const void *drbd_accept_loss(struct drbd *d, size_t host, const char *mirror_id)
             if (strcmp(k->mirror.s, mirror_id) != 0)
                 continue;
             k->past.may_renew = true;
-            if (h != &d->hosts[host] && mirrors_get(d->w->store, mirror_id) != NULL)
-                k->past.epoch = mirrors_get(d->w->store, mirror_id)->epoch;
+            if (h != &d->hosts[host] && m != NULL)
+                k->past.epoch = m->epoch;
             if (h != &d->hosts[host] || !k->image.whole || side_of(d, k) == NULL)
                 continue;
             truth_of(d, mirror_id)->write = k->image.write;

@@ -88,6 +88,7 @@ struct truth {
     struct id mirror;
     uint64_t write; /* the last that was acknowledged */
     bool excused;   /* a documented limit was met, so the rules no longer hold */
+    bool forked;    /* restored managers go on with a copy that an operator had given up */
     bool removed;   /* some managers have removed its record */
 };
 

@@ -79,10 +79,12 @@ size_t keeper_assignments(const struct store *s, const char *node_id, struct are
     EACH_OBJECT (Skep__Mirror, m, s, SKEP__KIND__KIND_MIRROR) {
         if (doubt_applies(s, m))
             continue;
-        if (mirror_side_on(m, node_id) != NULL)
+        if (mirror_side_on(m, node_id) != NULL &&
+            !mirrors_has_label(m, mirror_side_on(m, node_id)->disk_id))
             LIST_ADD(a, count, list, assign_side(s, a, m, mirror_side_on(m, node_id)));
         for (size_t i = 0; i < m->n_former_sides; i++) {
-            if (!same(m->former_sides[i]->node_id, node_id))
+            if (!same(m->former_sides[i]->node_id, node_id) ||
+                mirrors_has_label(m, m->former_sides[i]->disk_id))
                 continue;
             LIST_ADD(a, count, list, assignment_of(s, a, m, m->former_sides[i]));
             list[count - 1]->remove = discard_removes_former(s, m, m->former_sides[i]);

@@ -140,7 +140,7 @@ static bool all_have_reported(const struct look *l)
     return true;
 }
 
-/* A STALE side cannot have become active without the active one having stored a later epoch. But a
+/* Only an operator makes a STALE side active unknown to the active one (doubt_await_disks). But a
  * mirror without a file system may have begun anew on any hosts, without a word to its sides. */
 static bool is_confirmed(const struct look *l)
 {
@@ -215,6 +215,25 @@ static void find_former_sides(struct look *l)
     }
 }
 
+void doubt_await_disks(struct look *l, unsigned long long confirmed)
+{
+    for (size_t i = 0, n = l->m->n_sides; i < n + l->m->n_former_sides; i++) {
+        Skep__MirrorSide *side = i < n ? l->m->sides[i] : l->m->former_sides[i - n];
+        const Skep__MirrorStatus *s = l->forced ? NULL : look_status(l, side);
+
+        if (confirmed == 0 && !mirrors_has_label(l->m, side->disk_id))
+            continue;
+        Skep__KeyValue *label = mirrors_set_label(l->arena, l->m, side->disk_id, true);
+
+        label->value = confirmed != 0 ? arena_printf(l->arena, "%llu", confirmed) : label->value;
+        if (s != NULL && s->stored != NULL && s->disk != MIRROR_DISK(ABSENT) &&
+            mirror_side_is_current(s->stored->own) && s->epoch > strtoull(label->value, NULL, 0))
+            side->whole = l->forked = true; /* it may not be attached, and then cannot say so */
+        else if (l->forced || look_report(l, side->node_id) != NULL)
+            mirrors_set_label(l->arena, l->m, side->disk_id, false);
+    }
+}
+
 bool doubt_settle(struct look *l)
 {
     Skep__Mirror *m = l->m;
@@ -223,6 +242,7 @@ bool doubt_settle(struct look *l)
         !is_ahead(l, mirror_standby_side(m))) {
         m->generation = store_cluster(l->env->store)->generation;
         find_former_sides(l);
+        doubt_await_disks(l, 0);
         return false;
     }
     const Skep__MirrorAssignment *latest = latest_stored(l);
@@ -244,6 +264,7 @@ bool doubt_settle(struct look *l)
     if (!m->in_doubt) {
         m->generation = store_cluster(l->env->store)->generation;
         l->memo->confirmed_epoch = m->formatted ? m->epoch : 0;
+        doubt_await_disks(l, l->memo->confirmed_epoch);
         m->epoch += EPOCH_GAP;
     }
     return true;

@@ -65,6 +65,7 @@ struct look {
     const char *failure;     /* why a change of sides ends without success */
     const char *drain_error; /* why the volumes cannot leave their host */
     bool forced;             /* an operator fails over */
+    bool forked;             /* a disk has writes from a failover that the managers have missed */
     int64_t data_at;         /* of a failover: the time up to which the data is complete */
 };
 
@@ -115,6 +116,8 @@ bool doubt_is_restored(const struct store *s);
 bool doubt_applies(const struct store *s, const Skep__Mirror *m);
 /* Tells whether a mirror could have moved to this node after the managers' backup. */
 bool doubt_awaits(const Skep__Node *node);
+/* Labels the disks that were silent when a doubt ended in epoch `confirmed` (0: it was earlier). */
+void doubt_await_disks(struct look *l, unsigned long long confirmed);
 /* Adopts what the hosts know better. Returns false if the rule may decide. */
 bool doubt_settle(struct look *l);
 /* Stores one mirror that only the hosts know. Returns true if it has added to tx. */

@@ -223,6 +223,7 @@ bool proof_judge(struct look *l, struct mirror_facts *f)
     a.side->parted_count = 0;
     if (a.said != NULL)
         check_own(l, &a);
+    a.behind |= a.said != NULL && l->forked;
     if (b.side != NULL) {
         compare_sides(l, &a, &b);
         give_verdict(l, &b);

@@ -205,8 +205,10 @@ static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
         l.m->active_node_id = other->node_id;
         mirror_take_step(env->core, env->arena, l.m, STEP_FAIL_OVER);
     }
-    if (lacks_writes(chosen) || doubt_applies(s, m))
+    if (lacks_writes(chosen) || doubt_applies(s, m)) {
         proof_start_anew(l.m);
+        doubt_await_disks(&l, 0);
+    }
     /* DRBD on the host that is left knows only what its last peer lacked. */
     ((Skep__MirrorSide *)mirror_side_on(l.m, active->node_id))->unproven |= returns;
     l.m->epoch += doubt_applies(s, m) ? EPOCH_GAP : 0;

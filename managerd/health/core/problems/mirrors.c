@@ -18,12 +18,15 @@ static const char *bytes_text(const struct scan *s, uint64_t bytes)
                              (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
 }
 
-static const char *advice_after_setback(const struct scan *s, const Skep__MirrorSide *second)
+static const char *advice_after_setback(const struct scan *s, const Skep__Mirror *m,
+                                        const Skep__MirrorSide *second)
 {
     const char *state = "Every copy has gone back";
 
-    if (second != NULL && second->parted_count != 0 && second->stamp != NULL &&
-        second->stamp->shared > second->parted_count)
+    if (second != NULL && ((second->parted_count != 0 && second->stamp != NULL &&
+                            second->stamp->shared > second->parted_count) ||
+                           (mirrors_has_label(m, second->disk_id) &&
+                            node_is_ready(store_node(s->store, second->node_id)))))
         return arena_printf(s->arena,
                             "The copy on %s has the missing writes, but not the newest. Save both, "
                             "and choose one with 'ctl volume failover VOLUME --from NODE'",
@@ -112,8 +115,8 @@ static const char *advice_if_unavailable(const struct scan *s, const struct data
         return advice_without_copy(s, d->active != NULL ? first : other != NULL ? other : second);
     if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second) &&
         !(first_is_gone && second_has_all))
-        return advice_after_setback(s, other == NULL && mirror_side_is_current(second) ? second
-                                                                                       : other);
+        return advice_after_setback(
+            s, m, other == NULL && mirror_side_is_current(second) ? second : other);
     if (!second_has_all)
         return advice_for_last_copy(s, first, d->active);
     if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))

@@ -1,5 +1,6 @@
 /* A mirror's former side stays until its successor is current, and a failover can take it. */
 #include "managerd/consensus/core/roles.h"
+#include "test/lib/status_text.h"
 #include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
 
 /* The mirror goes from n0 and n1 to n0 and n2, whose link does not work yet. */
@@ -133,6 +134,64 @@ TEST(restored_managers_offer_none_that_may_have_been_deleted)
     run_ms(30000);
     refused(fail_over(""), "no host that is ready has a whole copy");
     ck_assert_int_lt(fail_over("n1"), 0);
+}
+
+/* After the backup, n0 fails and an operator goes on with n1, which is a former side or a stale
+ * one. Then n0 is the first to report to the restored managers. */
+static void restore_after_failover(bool stale)
+{
+    power(2, false); /* or it would tell of the failover */
+    if (stale) {
+        run_ms(KEEPER_REPLACE_MS + 60000);
+        power(1, false);
+        run_ms(5000);
+    }
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    power(0, false);
+    power(1, true);
+    run_ms(30000);
+    ck_assert_int_eq(fail_over("n1"), 0);
+    (void)drbd_accept_loss(d, 1, "m1");
+    run_ms(60000);
+    ck_assert_msg(writes() && strcmp(task_node(), "n1") == 0, "n1 does not serve");
+    power(1, false);
+    restore(backup);
+    (void)drbd_accept_loss(d, 0, "m1"); /* from now on, the rules follow its writes */
+    drbd_set_link(d, 2, true);
+    power(0, true);
+    power(2, true);
+    run_ms(60000);
+    ck_assert(writes());
+}
+
+TEST_LOOP(restored_managers_keep_the_writes_of_a_failover_that_they_missed, 0, 8)
+{
+    const size_t choice = _i / 2 % 2;
+
+    restore_after_failover(_i % 2 == 1);
+    if (_i >= 4) /* that replaces a stale side */
+        run_ms(KEEPER_REPLACE_MS + 60000);
+    change_leader();
+    power(1, true);
+    run_ms(60000);
+    ck_assert_msg(drbd_disk_count(d, 1) == 1, "n1's copy was deleted");
+    ck_assert_msg(!drbd_host_has_all(d, 1, "m1"), "n1's copy was overwritten");
+    ck_assert_int_eq(safety(), MIRROR_UNAVAILABLE);
+    contains(status_text(&arena, w->store, w->wall_ns), "The copy on n1 has the missing writes");
+    for (size_t i = 0; i < 2 * ARRAY_LEN(nodes); i++) { /* no reboot ends that */
+        power(i / 2, i % 2 == 1);
+        run_ms(30000);
+        ck_assert_int_eq(safety(), MIRROR_UNAVAILABLE);
+    }
+    const char *chosen = choice == 1 ? "n1" : arena_strdup(&arena, mirror()->active_node_id);
+
+    ck_assert_int_eq(fail_over(chosen), 0);
+    (void)drbd_accept_loss(d, (size_t)(chosen[1] - '0'), "m1");
+    run_ms(60000);
+    expect_serving(chosen);
+    ck_assert_str_eq(mirror_safety_str(safety()), "two copies");
+    ck_assert_uint_eq(drbd_disk_count(d, 0) + drbd_disk_count(d, 1) + drbd_disk_count(d, 2), 2);
 }
 
 static void describe_holders(Skep__MirrorSupport *support)
