@@ -131,10 +131,12 @@ void look_take_reports(struct look *l)
         const Skep__MirrorStatus *status = look_status(l, side);
         const Skep__Node *node = node_of(l->env->store, side);
 
-        /* An agent that has just started does not know yet, nor one without an assignment. */
+        /* An agent that has just started does not know yet, nor one without an assignment. Restored
+         * managers send none, so the disk could never show that an error has passed. */
         if (status == NULL || node == NULL ||
             (status->disk == MIRROR_DISK(UNKNOWN) &&
-             (status->error[0] == '\0' || status->stored != NULL)))
+             (status->error[0] == '\0' || status->stored != NULL ||
+              doubt_applies(l->env->store, l->m))))
             continue;
         side->hostname = volume_host_of(node).hostname;
         side->host_id = volume_host_of(node).host_id;

@@ -360,3 +360,30 @@ TEST_LOOP(restored_managers_ask_for_the_host_that_may_have_the_mirror, 0, 2)
     run_ms(3000);
     ck_assert(!mirror()->in_doubt);
 }
+
+/* The first report of n1 still answers an assignment of the lost managers. */
+TEST(restored_managers_offer_a_copy_that_could_not_be_attached_at_first)
+{
+    const Skep__Mirror *backup = copy_of(&mirror()->base);
+    Skep__MirrorStatus *status = MESSAGE_NEW(&arena, mirror_status);
+    Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
+
+    status->id = backup->id;
+    status->disk_id = mirror_standby_side(backup)->disk_id;
+    status->epoch = backup->epoch;
+    status->error = (char *)"its disk hangs";
+    LIST_ADD(&arena, report.n_statuses, report.statuses, status);
+    drbd_set_power(d, 1, false);
+    drbd_wipe(d, 0);
+    restore(backup);
+    run_ms(3000);
+    keeper_check_sessions(drbd_keeper(d), NULL, NULL);
+    (void)keeper_report(drbd_keeper(d), "n1", &report);
+    world_wake_cores(w);
+    world_tick(w);
+    drbd_set_power(d, 1, true);
+    run_ms(10000);
+    ck_assert_msg(fail_over("n1") == 0, "%s", w->e.message);
+    run_ms(30000);
+    expect_serving("n1");
+}
