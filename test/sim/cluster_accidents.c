@@ -60,6 +60,7 @@ void accident_set_back(struct disks *d, const char *host)
 
         if (now != NULL && now->content.generation == f->content.generation)
             f->content.read_at = now->content.read_at;
+        f->forgotten |= now == NULL;
     }
     change_disk(d, host, &d->snapshot);
     for (size_t i = 0; i < DATA_NAMES_MAX && d->data.truths[i].name[0] != '\0'; i++) {

@@ -5,6 +5,8 @@
 
 #include "common/model/mirror.h"
 
+#define SIM_BLOCK_RETURNED UINT64_MAX /* a snapshot has brought back a mark that was repaired */
+
 struct sim_block {
     uint64_t content; /* 0 is what was written */
     uint64_t saved;

@@ -205,13 +205,15 @@ static bool is_removed(const struct disks *d, const Skep__VolumeHost *host)
 }
 
 /* A removed node "keeps volumes" (docs/reference/nodes.md), and nobody can tell it to delete a
- * copy. When its host joins again, the copy gets a record only if it has the volume's identity. */
-static bool stays_forgotten(const struct disks *d, const struct folder *f)
+ * copy. Skep finds such a copy, or one from a snapshot or a clone, "only if it has the identity of
+ * a claimed volume, or the volume is on that host" (docs/reference/volumes.md, "Limits"). */
+static bool stays_forgotten(const struct disks *d, const char *node_id, const struct folder *f)
 {
     const Skep__Volume *v = disks_claimed(d, f->volume);
 
-    return f->forgotten &&
-           (v == NULL || strcmp(volume_mark_of(v).identity, f->content.identity.s) != 0);
+    return (f->forgotten || f->cloned) && f->copy.s[0] != '\0' &&
+           (v == NULL || (strcmp(volume_mark_of(v).identity, f->content.identity.s) != 0 &&
+                          strcmp(v->holder->node_id, node_id) != 0));
 }
 
 static void check_holder(struct disks *d, const Skep__Volume *v)
@@ -267,7 +269,7 @@ const char *disks_settled(struct disks *d, bool after_accident)
             /* "An unfinished copy stays on its host if a snapshot, a clone or restored managers
              * have parted it from its record" (docs/reference/volumes.md, "Limits"). */
             if (f->volume[0] != '\0' && !is_recorded(d, node_id, f) &&
-                !(after_accident && (f->incomplete || stays_forgotten(d, f))))
+                !(after_accident && (f->incomplete || stays_forgotten(d, node_id, f))))
                 data_broken(&d->data, "n%zu has %s %s without a record", i, f->volume, f->copy.s);
         }
     }

@@ -276,6 +276,7 @@ size_t drbd_set_back(struct drbd *d, size_t host, enum drbd_return how)
                                    .unwitnessed = !is_witnessed(side_of(d, k), &old->image),
                                    .epoch = MAX(k->past.epoch, k->stored->epoch) };
         const struct disk replaced = *k;
+        const Skep__Mirror *m = mirrors_get(d->w->store, k->mirror.s);
 
         *k = *old;
         *old = replaced;
@@ -284,6 +285,10 @@ size_t drbd_set_back(struct drbd *d, size_t host, enum drbd_return how)
         if (how != DRBD_RESUMED)
             mirror_agent_crash(d, k);
         k->past = past;
+        /* The repair is among "the later writes" that such a copy lacks. */
+        if (!sim_block_is_forgotten(&replaced.image.block, m) &&
+            sim_block_is_forgotten(&k->image.block, m))
+            k->image.block.marked_by = SIM_BLOCK_RETURNED;
         count++;
     }
     return count;

@@ -226,6 +226,23 @@ TEST(a_removed_node_keeps_a_pruned_copy_of_other_data)
     ck_assert_str_eq(mix_run_releases(61053103, NULL).broken, "");
 }
 
+TEST(a_clone_or_a_snapshot_keeps_a_pruned_copy_of_other_data)
+{
+    ck_assert_str_eq(mix_run(72000381, NULL).broken, "");
+    ck_assert_str_eq(mix_run_releases(72009037, NULL).broken, "");
+}
+
+TEST(a_snapshot_brings_back_a_block_that_a_comparison_has_repaired)
+{
+    ck_assert_str_eq(mix_run(72000027, NULL).broken, "");
+    ck_assert_str_eq(mix_run_unfit(72002389, NULL).broken, "");
+}
+
+TEST(restored_managers_can_use_a_disk_that_hung_when_they_started)
+{
+    ck_assert_str_eq(mix_run_mirrors(72001025, NULL).broken, "");
+}
+
 TEST(a_mirror_that_a_leftover_disk_has_brought_back_goes_with_that_disk)
 {
     ck_assert_str_eq(mix_run_mirrors(61021041, NULL).broken, "");
