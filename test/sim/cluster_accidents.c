@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "test/sim/cluster_disks_internal.h"
 #include "test/sim/cluster_internal.h"
@@ -209,6 +210,11 @@ static int fail_over(struct disks *d, char *ref, char *from)
     bool of_sides =
         m != NULL && from[0] != '\0' && (v == NULL || mirror_is_meant(d->world->store, v, from));
     bool after_setback = of_sides && m->n_sides > 0 && mirror_active_side(m)->went_back != NULL;
+    const Skep__Volume *claimed = disks_claimed(d, name);
+    const Skep__VolumeCopy *copy = NULL;
+    const bool goes_back = claimed != NULL && from[0] != '\0' &&
+                           volume_find_copy(claimed, from, &copy, &(struct err){ 0 }) == 0 &&
+                           copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
     int rc = world_change(d->world, control_volume_failover, &request.base);
 
     if (rc < 0)
@@ -216,8 +222,10 @@ static int fail_over(struct disks *d, char *ref, char *from)
     if (of_sides)
         disk_mirrors_accept_loss(d, mirrors_get(d->world->store, mirror.s), after_setback);
     d->wants_best = true;
+    d->goes_back = goes_back ? name : NULL;
     (void)disks_run_ms(d, FAILOVER_MS);
     d->wants_best = false;
+    d->goes_back = NULL;
     return 0;
 }
 

@@ -63,7 +63,7 @@ const Skep__Volume *disks_claimed(const struct disks *d, const char *name)
     return v;
 }
 
-static void on_failover(struct disks *d, const Skep__Volume *v)
+static void on_failover(struct disks *d, const Skep__Volume *v, const Skep__VolumeCopy *taken)
 {
     const Skep__VolumeOperation *op = v->last_move;
     const char *name = volume_name(v);
@@ -82,7 +82,12 @@ static void on_failover(struct disks *d, const Skep__Volume *v)
     /* After a clock has gone back, later data has an earlier time. */
     if (!d->wants_best && !d->world->ages_lie && now->content.read_at < op->taken_at)
         data_broken(&d->data, "V3: %s has failed over to older data than it says", name);
-    if (d->wants_best && data_has_better(&d->data, name, now))
+    /* A failover to a superseded copy "also takes the other volumes back"
+     * (docs/reference/restores.md). */
+    const bool follows = d->goes_back != NULL && strcmp(d->goes_back, name) != 0 && taken != NULL &&
+                         taken->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
+
+    if (d->wants_best && !follows && data_has_better(&d->data, name, now))
         data_broken(&d->data, "V6: %s has failed over to a copy that is not the best", name);
     now->left = false;
     data_truth(&d->data, name)->last_write = now->content.last_write;
@@ -134,7 +139,7 @@ void disks_on_event(void *disks, const struct store_event *ev)
     if ((refresh ? v->standby_error : v->last_move->error)[0] != '\0') {
         d->stats.failures += !refresh;
     } else if (before->operation->type == VOLUME_TYPE(FAILOVER)) {
-        on_failover(d, v);
+        on_failover(d, v, volume_copy_get(before, before->operation->copy_id));
     } else {
         d->stats.refreshes += refresh;
         d->stats.moves += !refresh;

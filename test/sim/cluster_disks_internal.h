@@ -49,7 +49,8 @@ struct disks {
     struct disks_stats stats;
     struct prng dice;
     uint32_t ticks_max, failure_ppm;
-    bool wants_best; /* a failover must take the best data that is left */
+    bool wants_best;       /* a failover must take the best data that is left */
+    const char *goes_back; /* the volume whose superseded copy the operator has named, or NULL */
     char unsettled[sizeof(((struct data *)NULL)->broken)];
     struct disk snapshot;
     struct truth truths_at_snapshot[DATA_NAMES_MAX];

@@ -236,6 +236,7 @@ TEST(a_snapshot_brings_back_a_block_that_a_comparison_has_repaired)
 {
     ck_assert_str_eq(mix_run(72000027, NULL).broken, "");
     ck_assert_str_eq(mix_run_unfit(72002389, NULL).broken, "");
+    ck_assert_str_eq(mix_run_mirrors(72016307, NULL).broken, "");
 }
 
 TEST(restored_managers_can_use_a_disk_that_hung_when_they_started)
@@ -269,6 +270,11 @@ TEST(what_if_is_not_compared_during_another_change)
 TEST(a_failover_takes_the_later_of_two_passes_that_completed_unnoticed)
 {
     ck_assert_str_eq(mix_run_releases(71011754, NULL).broken, "");
+}
+
+TEST(a_failover_to_a_superseded_copy_takes_the_other_volumes_back)
+{
+    ck_assert_str_eq(mix_run(72020626, NULL).broken, "");
 }
 
 TEST(a_seed_takes_the_same_course_again)
