@@ -14,11 +14,27 @@
 
 static const struct disk blank;
 
+static bool keeps_record(const struct disks *d, const char *host, const struct folder *f)
+{
+    for (const Skep__Volume *v = volume_first_named(d->world->store, f->volume); v != NULL;
+         v = volume_next_named(d->world->store, v)) {
+        const Skep__VolumeCopy *c = volume_copy_get(v, f->copy.s);
+
+        if (c != NULL && !c->removing && strcmp(c->host->node_id, disks_node(d, host)) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void change_disk(struct disks *d, const char *host, const struct disk *to)
 {
+    struct disk *disk = disks_host(d, host)->disk;
+
     disks_power_off(d, host);
-    *disks_host(d, host)->disk = *to;
-    disk_mirrors_leave_out(disks_host(d, host)->disk);
+    *disk = *to;
+    disk_mirrors_leave_out(disk);
+    for (struct folder *f = disk->folders; f < disk->folders + DATA_FOLDERS_MAX; f++)
+        f->forgotten |= f->copy.s[0] != '\0' && !keeps_record(d, host, f);
 }
 
 static struct disk *unmounted_of(struct disks *d, const char *host)
@@ -61,7 +77,6 @@ void accident_set_back(struct disks *d, const char *host)
 
         if (now != NULL && now->content.generation == f->content.generation)
             f->content.read_at = now->content.read_at;
-        f->forgotten |= now == NULL;
     }
     change_disk(d, host, &d->snapshot);
     for (size_t i = 0; i < DATA_NAMES_MAX && d->data.truths[i].name[0] != '\0'; i++) {

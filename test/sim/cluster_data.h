@@ -44,7 +44,7 @@ struct folder {
     struct id from_copy;          /* makes ACTIVATE idempotent */
     bool incomplete;
     bool cloned;      /* it came with a copy of another host's disk */
-    bool forgotten;   /* it has outlived its record, on a removed node or in a snapshot */
+    bool forgotten;   /* it has outlived its record, on a removed node or another disk */
     bool left;        /* containers may write to it although the volume is elsewhere */
     bool other_inode; /* than its mark names */
     int64_t marked_at;

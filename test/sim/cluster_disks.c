@@ -210,13 +210,13 @@ static bool is_removed(const struct disks *d, const Skep__VolumeHost *host)
 }
 
 /* A removed node "keeps volumes" (docs/reference/nodes.md), and nobody can tell it to delete a
- * copy. Skep finds such a copy, or one from a snapshot or a clone, "only if it has the identity of
+ * copy. Skep finds such a copy, or one that a disk brings back, "only if it has the identity of
  * a claimed volume, or the volume is on that host" (docs/reference/volumes.md, "Limits"). */
 static bool stays_forgotten(const struct disks *d, const char *node_id, const struct folder *f)
 {
     const Skep__Volume *v = disks_claimed(d, f->volume);
 
-    return (f->forgotten || f->cloned) && f->copy.s[0] != '\0' &&
+    return f->forgotten && f->copy.s[0] != '\0' &&
            (v == NULL || (strcmp(volume_mark_of(v).identity, f->content.identity.s) != 0 &&
                           strcmp(v->holder->node_id, node_id) != 0));
 }

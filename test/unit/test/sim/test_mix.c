@@ -226,10 +226,11 @@ TEST(a_removed_node_keeps_a_pruned_copy_of_other_data)
     ck_assert_str_eq(mix_run_releases(61053103, NULL).broken, "");
 }
 
-TEST(a_clone_or_a_snapshot_keeps_a_pruned_copy_of_other_data)
+TEST(a_disk_brings_back_a_pruned_copy_of_other_data)
 {
-    ck_assert_str_eq(mix_run(72000381, NULL).broken, "");
-    ck_assert_str_eq(mix_run_releases(72009037, NULL).broken, "");
+    ck_assert_str_eq(mix_run(72000381, NULL).broken, "");          /* a clone */
+    ck_assert_str_eq(mix_run_releases(72009037, NULL).broken, ""); /* a snapshot */
+    ck_assert_str_eq(mix_run_mirrors(72033589, NULL).broken, "");  /* it was unmounted */
 }
 
 TEST(a_snapshot_brings_back_a_block_that_a_comparison_has_repaired)
