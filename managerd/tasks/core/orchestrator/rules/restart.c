@@ -52,8 +52,10 @@ static bool interrupted(const Skep__Task *t)
 {
     if (!task_ended_itself(t))
         return true;
-    /* A replacement that could not be prepared, e.g. during an outage of the registry. */
-    if (t->status->state == SKEP__TASK_STATE__TASK_REJECTED)
+    /* A replacement that could not be prepared or started, as while the registry is away or the
+     * engine is overloaded. */
+    if (t->status->state == SKEP__TASK_STATE__TASK_REJECTED ||
+        (t->running_at == 0 && task_reason(t) == REASON(START_FAILED)))
         return t->cause == SKEP__TASK_CAUSE__CAUSE_EVICTED ||
                t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED;
     return t->running_at != 0 && task_reason(t) == REASON(STOPPED_UNHEALTHY);

@@ -4,6 +4,7 @@
 
 #include "common/message.h"
 #include "common/model/level.h"
+#include "common/model/reason.h"
 #include "common/model/task.h"
 #include "managerd/model/hostnames.h"
 #include "test/lib/spec_text.h"
@@ -243,4 +244,34 @@ TEST(a_container_that_is_reported_late_does_not_name_the_replica)
 
     crash(next);
     ck_assert_str_eq(newest(1)->hostname, hostname_of(next));
+}
+
+static void fail_newest(const char *assignments)
+{
+    Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
+    Skep__TaskStatus *status = changed(newest(1)->status, assignments);
+
+    status->state = STATE(FAILED);
+    delta.task_id = newest(1)->id;
+    delta.status = status;
+    store_tx_task(w->tx, &delta);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    world_run_ms(w, 10 * 1000);
+}
+
+/* _i == 1: the first task fails to start, which `up` reports. */
+TEST_LOOP(a_replacement_that_cannot_start_is_tried_again_without_a_restart_policy, 0, 2)
+{
+    create(LEVEL_8, "task.restart.condition=RESTART_NONE task.restart.may_exit=true");
+    if (_i == 0) {
+        run_newest(1);
+        fail_newest("evicted=true");
+    }
+    fail_newest(arena_printf(&arena, "reason=%d error=timeout", REASON(START_FAILED)));
+    ck_assert_uint_eq(newest(1)->attempt, _i == 0 ? 3 : 1);
+    if (_i == 1)
+        return;
+    run_newest(1);
+    fail_newest(arena_printf(&arena, "reason=%d error=exit", REASON(EXITED)));
+    ck_assert_uint_eq(newest(1)->attempt, 3);
 }
