@@ -130,7 +130,7 @@ static void on_state(void *ctx, const struct repository_result *result)
         return;
     const struct core_env env = replica_env(w->calls->replica);
 
-    if (!recovery_state_fits(result->state, w->source.request)) {
+    if (!recovery_state_fits(result->state, &w->source)) {
         read_next_state(w);
         return;
     }

@@ -493,7 +493,7 @@ static int recover(struct sim_backups *b, struct sim_operation *op,
     while (rc == 0 && r == NULL && (rc = recovery_next_state(w->store, &source, &w->e)) == 0) {
         struct store *former = store_from_snapshot(find_complete(b, source.state->id)->state);
 
-        if (recovery_state_fits(former, request))
+        if (recovery_state_fits(former, &source))
             rc = recovery_new(&env, &source, former, &r, &w->e);
         store_free(former);
     }

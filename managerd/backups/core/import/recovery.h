@@ -36,8 +36,8 @@ void recovery_view(struct arena *a, const struct store *s,
 /* Chooses the snapshot of the state. Each further call chooses an older one. */
 int recovery_next_state(const struct store *s, struct recovery_source *source,
                         struct err *e) MUST_CHECK;
-/* Tells whether a former state has what the request asks for. */
-bool recovery_state_fits(const struct store *former, const Skep__BackupRestoreRequest *request);
+/* Tells whether `former`, the source's state, has what the request asks for. */
+bool recovery_state_fits(const struct store *former, const struct recovery_source *source);
 
 struct recovery;
 

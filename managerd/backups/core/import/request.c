@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/text_list.h"
+#include "common/text_match.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
@@ -249,9 +250,14 @@ static bool is_failed_attempt(const struct store *s)
     return has_service(s, "", true);
 }
 
-bool recovery_state_fits(const struct store *former, const Skep__BackupRestoreRequest *request)
+bool recovery_state_fits(const struct store *former, const struct recovery_source *source)
 {
-    if (request->stack[0] != '\0')
-        return has_service(former, request->stack, false);
-    return request->run_id[0] != '\0' || !is_failed_attempt(former);
+    const char *stack = source->request->stack, *run_id = source->request->run_id;
+    /* A removed stack's state can be far older than the backup that the request names. */
+    const bool is_named =
+        run_id[0] != '\0' && (stack[0] == '\0' || text_begins(source->state->run_id, run_id));
+
+    if (stack[0] != '\0' && !has_service(former, stack, false))
+        return false;
+    return is_named || !is_failed_attempt(former);
 }

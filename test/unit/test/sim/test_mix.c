@@ -142,7 +142,7 @@ TEST(a_repeated_recovery_finds_backups_that_are_dated_ahead)
     ck_assert_str_eq(result.broken, "");
 }
 
-TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 18)
+TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 19)
 {
     static const uint64_t seeds[] = {
         43605321522319, 45214915538882, /* `backup rm` names the dump of a removed service */
@@ -159,6 +159,7 @@ TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 18)
         7310001025,                     /* a task's volumes have several backups apart */
         7340000254,                     /* a recovery follows the first backup after a take-over */
         71004984,                       /* an older state is restored and then left behind */
+        72039938, /* the last state with a stack is that of a failed recovery */
     };
 
     ck_assert_str_eq(mix_run_months(seeds[_i], NULL).broken, "");

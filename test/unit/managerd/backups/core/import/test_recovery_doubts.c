@@ -50,7 +50,10 @@ TEST_LOOP(a_recovery_knows_that_the_newest_dump_is_other_data, 0, ARRAY_LEN(dump
 
 static bool is_passed_over(void)
 {
-    return !recovery_state_fits(now->s, request);
+    const Skep__BackupSnapshot state = { .run_id = (char *)"attempt" };
+
+    return !recovery_state_fits(now->s,
+                                &(struct recovery_source){ .request = request, .state = &state });
 }
 
 TEST_LOOP(a_failed_attempt_is_passed_over_until_it_is_used, 0, 4)
@@ -69,6 +72,22 @@ TEST_LOOP(a_failed_attempt_is_passed_over_until_it_is_used, 0, 4)
         edit(now, KIND(SERVICE), "pg", "run_state=RUN_ACTIVE start_count=1");
     else
         recover_fully(NULL);
+    ck_assert(!is_passed_over());
+}
+
+TEST(a_removed_stack_does_not_come_from_a_failed_attempt_unless_that_is_named)
+{
+    add_service(&old, "db",
+                MOUNT("orders") " annotations.labels[0].key=com.docker.stack.namespace "
+                                "annotations.labels[0].value=shop");
+    add_volume("orders", "a", "db", 1);
+    back_up(NULL);
+    recover_fully("orders");
+    request->stack = (char *)"shop";
+    ck_assert(is_passed_over());
+    request->run_id = (char *)"later";
+    ck_assert(is_passed_over());
+    request->run_id = (char *)"att";
     ck_assert(!is_passed_over());
 }
 
