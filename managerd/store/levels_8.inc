@@ -30,3 +30,6 @@
 { FIELD(problem, "cause"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(update_status, "failed_task_id"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(task_status, "mounts_refused"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(task, "was_healthy"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(task_status, "awaits_turn"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(task_status, "unconfirmed"), .level = LEVEL_8, .below = LEVEL_OMIT },
