@@ -7,6 +7,7 @@ enum {
     BASELINE_MS = 15 * 60 * 1000,
     MARGIN_PPM = 40 * 1000, /* or half of the baseline, if that is more */
     DEVIATIONS = 4,
+    DEVIATIONS_APART = 3, /* for two counts, of which neither was picked from many */
     FAILURES_MIN = 6, /* for fewer, standard deviations overstate the evidence */
     SPELL_MIN = 3,
     PRIOR_REQUESTS = 5, /* one of them counts as failed */
@@ -63,6 +64,19 @@ bool recent_exceeds(struct recent_count count, uint32_t baseline_ppm)
 {
     return count.failed > 1 &&
            (double)count.failed > limit_of(baseline_ppm) * (double)count.requests;
+}
+
+bool recent_is_worse(struct recent_count before, struct recent_count after)
+{
+    if (before.requests == 0 || after.failed < FAILURES_MIN)
+        return false;
+    const double n = (double)before.requests, m = (double)after.requests;
+    const double was = (double)before.failed / n, is = (double)after.failed / m;
+    const double both = (double)(before.failed + after.failed) / (n + m);
+
+    return is > MIN(limit_of((uint32_t)(was * PPM)), (1 + was) / 2) &&
+           (is - was) * (is - was) >=
+               DEVIATIONS_APART * DEVIATIONS_APART * both * (1 - both) * (1 / n + 1 / m);
 }
 
 static struct recent_count rise_before(const struct recent *r, size_t first, uint32_t baseline_ppm,

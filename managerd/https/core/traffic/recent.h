@@ -27,6 +27,9 @@ struct recent_count recent_since(const struct recent *r, uint64_t from_ms);
 uint32_t recent_baseline_ppm(const struct recent *r, uint64_t now_ms);
 /* Tells whether more requests have failed than the baseline and its margin allow. */
 bool recent_exceeds(struct recent_count count, uint32_t baseline_ppm);
+/* Tells whether `after` is worse than `before` by that margin, or serves only half the share, and
+ * by more than chance explains. Without requests on either side, it is not. */
+bool recent_is_worse(struct recent_count before, struct recent_count after);
 /* Returns the longest run of requests up to now that exceeds it by more than chance explains. It is
  * empty if there is none since from_ms. */
 struct recent_count recent_rise(const struct recent *r, uint32_t baseline_ppm, uint64_t from_ms);
