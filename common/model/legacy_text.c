@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/reason.h"
+
 #define AWAITED "waiting for service "
 
 /* The first pattern that matches gives the reason. Each list ends with a pattern for any text. */
@@ -141,6 +143,42 @@ bool legacy_says_removed(const char *message, const char *node_id)
 
     (void)snprintf(text, sizeof(text), "node %s was removed from the cluster", node_id);
     return strcmp(message, text) == 0;
+}
+
+bool legacy_mounts_refused(const char *task_error)
+{
+    return fnmatch("needs allow-engine-access in agentd.conf of this node: *", task_error, 0) == 0;
+}
+
+bool legacy_update_blames(const char *message, const char *task_id)
+{
+    return strstr(message, task_id) != NULL;
+}
+
+const char *legacy_problem_cause(const char *summary, const char *detail)
+{
+    int end = 0;
+
+    if (fnmatch("may still run *", summary, 0) == 0)
+        return CAUSE_AGENT_SILENT;
+    for (const char *at = detail; (at = strstr(at, "Its holder ")) != NULL; at += end) {
+        end = 0;
+        if (sscanf(at, "Its holder %*s has no working proxy%n", &end) < 0 || end == 0)
+            return ""; /* the holder of one of the addresses has another fault */
+    }
+    return end > 0 ? CAUSE_NO_PROXY : "";
+}
+
+bool legacy_same_fault(const char *detail, const char *other)
+{
+    return strncmp(detail, other, strcspn(other, ".")) == 0;
+}
+
+bool legacy_log_gap(const char *warning, char ret_node_id[ID_CHARS + 1])
+{
+    if (sscanf(warning, "node %25s", ret_node_id) != 1 || !id_valid(ret_node_id))
+        ret_node_id[0] = '\0';
+    return fnmatch("task *", warning, 0) != 0;
 }
 
 uint64_t legacy_failed_version(const char *failure, const char **ret_rest)

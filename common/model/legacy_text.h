@@ -1,6 +1,5 @@
-/* Derives reason codes from the messages of releases up to 0.3.0, which send and store no codes,
- * and of clusters below feature level 5, which omit them. Three messages have no code in any
- * release: see mounts_were_refused(), culprit_of_update() and log_warning_is_loss(). Pure. */
+/* Derives codes from the messages of older releases, which lack them, and of clusters whose feature
+ * level omits them. No other file may read Skep's own wording. Pure. */
 #ifndef SKEP_COMMON_MODEL_LEGACY_TEXT_H
 #define SKEP_COMMON_MODEL_LEGACY_TEXT_H
 
@@ -14,6 +13,14 @@ Skep__Reason legacy_node_reason(const char *message);
 /* Returns the reason of a refused request, or REASON(NONE). */
 Skep__Reason legacy_error_reason(const char *message);
 bool legacy_says_removed(const char *message, const char *node_id);
+bool legacy_mounts_refused(const char *task_error);
+bool legacy_update_blames(const char *message, const char *task_id);
+/* Returns CAUSE_AGENT_SILENT, CAUSE_NO_PROXY or "". */
+const char *legacy_problem_cause(const char *summary, const char *detail);
+/* Tells whether two details of the problem "node-unfit" name the same fault. */
+bool legacy_same_fault(const char *detail, const char *other);
+/* Reads a warning about a log stream. Returns whether lines are missing. */
+bool legacy_log_gap(const char *warning, char ret_node_id[ID_CHARS + 1]);
 /* Returns the number with which the failure of a secret's version begins, or 0. *ret_rest: what
  * follows it. */
 uint64_t legacy_failed_version(const char *failure, const char **ret_rest);

@@ -115,6 +115,11 @@ Skep__Reason node_reason(const Skep__Node *node)
                                      : legacy_node_reason(node->status->message);
 }
 
+const char *problem_cause(const Skep__Problem *p)
+{
+    return p->cause[0] != '\0' ? p->cause : legacy_problem_cause(p->summary, p->detail);
+}
+
 bool node_lacks_engine(const Skep__Node *node)
 {
     Skep__Reason reason = node_is_ready(node) ? REASON(NONE) : node_reason(node);

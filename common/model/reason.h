@@ -26,6 +26,10 @@ Skep__Reason task_status_reason(const Skep__TaskStatus *status);
 Skep__Reason update_reason(const Skep__UpdateStatus *update);
 Skep__Reason node_reason(const Skep__Node *node);
 
+#define CAUSE_AGENT_SILENT "agent-silent" /* missing replicas may run without their agent */
+#define CAUSE_NO_PROXY "no-proxy"         /* a floating address still serves published ports */
+const char *problem_cause(const Skep__Problem *p);
+
 /* Tells whether the node is not ready for want of its engine, although its agent answers. */
 bool node_lacks_engine(const Skep__Node *node);
 /* Tells whether what the node's tasks last reported says nothing: it is down or lacks its engine.

@@ -3,6 +3,8 @@
 #include "common/model/node.h"
 #include "managerd/model/routes.h"
 
+const char visitors_no_proxy[] = "has no working proxy";
+
 const char *visitors_fault(const Skep__Node *node, bool has_routes)
 {
     const Skep__NodeDescription *d = node->description;
@@ -10,7 +12,7 @@ const char *visitors_fault(const Skep__Node *node, bool has_routes)
     if (d == NULL || d->network == NULL || d->network->error[0] != '\0')
         return "has no working ingress network";
     if (has_routes && (d->no_proxy[0] != '\0' || d->proxy_fails))
-        return "has no working proxy";
+        return visitors_no_proxy;
     return node_unfit_for_visitors(node) ? "is unfit for visitors" : NULL;
 }
 

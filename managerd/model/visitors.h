@@ -10,6 +10,7 @@
 const char *visitors_obstacle(const Skep__Node *node, bool has_routes);
 /* Returns only those obstacles by which a visitor of a running host would fail. */
 const char *visitors_fault(const Skep__Node *node, bool has_routes);
+extern const char visitors_no_proxy[]; /* one of these; a broken ingress network comes first */
 /* Tells whether any service has a route. It visits every service. */
 bool visitors_have_routes(const struct store *s);
 

@@ -56,10 +56,11 @@ struct task_entry {
     char *resources;           /* named resources (resources.h); owned; NULL: not chosen yet */
     Skep__TaskStatus *mounted; /* owned block with only `volumes`; NULL: none were seen */
     bool mounted_is_news;      /* the managers do not know them yet */
-    bool held;          /* agentd/networks/overlay manages the interfaces; set by the shell */
-    bool image_is_copy; /* it runs another node's copy, because its pull has failed */
-    bool start_noted;   /* the run directory says that it was started during this boot */
-    bool login_refused; /* by the registry, at its last pull */
+    bool held;           /* agentd/networks/overlay manages the interfaces; set by the shell */
+    bool image_is_copy;  /* it runs another node's copy, because its pull has failed */
+    bool start_noted;    /* the run directory says that it was started during this boot */
+    bool login_refused;  /* by the registry, at its last pull */
+    bool mounts_refused; /* as in its status */
     bool log_copied, log_failed;   /* agentd/logs has begun a copy, and that has failed */
     uint64_t log_stamp;            /* the start_stamp of the container at that time */
     struct task_entry *next_place; /* next entry in the same list of table.places */
