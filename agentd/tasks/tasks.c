@@ -20,6 +20,7 @@
 #include "agentd/session/core/plain.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/model/legacy_text.h"
 
 enum {
     EXCUSED_LOOK_MS = 1000,
@@ -334,6 +335,8 @@ static void task_added(struct tasks *t, struct task_entry *en)
     task_configure(&en->task, en->assignment);
     en->task.networks = networks_has_overlay(en->assignment);
     en->task.cut_short = is_cut_short(t, en);
+    en->mounts_refused =
+        known != NULL && (known->mounts_refused || legacy_mounts_refused(known->error));
     if (c != NULL)
         log_info("task.adopted", "task=%s container=%.12s state=%s", en->id, c->id,
                  state_str(en->task.state));

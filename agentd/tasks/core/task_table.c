@@ -620,6 +620,7 @@ void task_table_status(const struct task_entry *en, struct arena *a, Skep__TaskS
     ret->state = t->state;
     ret->evicted = t->evicted;
     ret->login_refused = en->login_refused;
+    ret->mounts_refused = en->mounts_refused;
     ret->local_restarts = t->restart.local_count;
     ret->message = arena_strdup(a, t->message);
     ret->error = arena_alloc(a, TASK_ERROR_BYTES_MAX);

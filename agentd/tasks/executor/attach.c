@@ -172,6 +172,7 @@ static void try_gate(struct job *j)
         return;
     }
     if (rc == 0 && job_mounts_refused(j, why)) {
+        j->entry->mounts_refused = true;
         job_end(j, TASK_RESULT_FATAL, why);
         return;
     }

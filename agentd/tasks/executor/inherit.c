@@ -28,7 +28,7 @@ static bool can_start_again(const struct job *j, const struct container_facts *f
     /* What the engine could not start would probably fail again, and only a new container heals
      * that. A new one also gets covers for guarded folders that have been created since. */
     return facts->phase == CONTAINER_EXITED && !facts->start_failed && owner != NULL &&
-           !mounts_were_refused(&owner->task) && task_entry_may_bequeath(owner, j->entry);
+           !owner->mounts_refused && task_entry_may_bequeath(owner, j->entry);
 }
 
 static void former_inspected(void *ctx, const struct engine_response *r)

@@ -156,8 +156,6 @@ bool job_guard_ready(struct job *j);
 bool job_check_end(struct job *j, uint64_t until_ms) MUST_CHECK;
 /* Returns whether the running container has a forbidden mount; ret_why then says which. */
 bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX]);
-/* Tells whether a task has ended for that reason. */
-bool mounts_were_refused(const struct task *t);
 
 /* attach.c */
 void job_attach(struct job *j);

@@ -55,6 +55,7 @@ struct bind_check {
     size_t volume_count;
     bool lacks_volume; /* `error` is about one of these */
     bool may_pass;     /* `error` is about a mirror that cannot be used now */
+    bool refused;      /* `error` is about access to the engine or the agent */
     bool starts;
     struct id mirror;  /* of the task; its spec can ask for only one */
     char id_range[24]; /* of the engine, as id_range_of() has it */
@@ -181,7 +182,7 @@ static void check_bind(struct bind_check *c, const struct guard *g, const struct
         plain_format(c->error, sizeof(c->error),
                      "invalid mount config for type \"bind\": bind source path does not exist: %s",
                      b->source);
-    else if (g != NULL && !b->covered && guard_covers(g, b->source))
+    else if ((c->refused = g != NULL && !b->covered && guard_covers(g, b->source)))
         plain_format(c->error, sizeof(c->error),
                      REFUSED "a mount of %s gives access to the engine or the agent", b->source);
 }
@@ -370,6 +371,7 @@ static void check_done(void *ctx, void *job)
         loop_timer_cancel(ex->o.loop, &j->check_timer);
         j->check = NULL;
         j->evicts = c->lacks_volume;
+        j->entry->mounts_refused |= c->refused;
         if (c->lacks_volume)
             ex->o.on_lost_volume(ex->o.ctx);
         if (c->may_pass || (c->lacks_volume && j->entry->task.retries < VOLUME_RETRIES))
@@ -605,12 +607,6 @@ void job_check_mounts(struct job *j, void (*then)(struct job *j))
 }
 
 /* ---- what the engine has mounted ---- */
-
-/* The refusal has no reason code, and a restarted agent has only the error that it reported. */
-bool mounts_were_refused(const struct task *t)
-{
-    return strncmp(t->error, REFUSED, strlen(REFUSED)) == 0;
-}
 
 bool job_mounts_refused(const struct job *j, char ret_why[TASK_ERROR_BYTES_MAX])
 {

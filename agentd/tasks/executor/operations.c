@@ -82,6 +82,7 @@ static bool refuse_mounts(struct job *j)
     if (j->op != TASK_OP_START || j->result_after != TASK_RESULT_OK || j->entry->task.networks ||
         !job_mounts_refused(j, j->error))
         return false;
+    j->entry->mounts_refused = true;
     job_sent(j, container_kill(j->ex->o.engine, job_ref(j), job_reply(j, refused), &e), &e);
     return true;
 }

@@ -490,6 +490,8 @@ TEST_LOOP(looks_at_bind_sources, 0, ARRAY_LEN(binds))
     UNTIL(state(1) == c->want);
     ck_assert_msg(strstr(fake_manager_status(manager, 1)->error, c->want_error) != NULL, "%s: %s",
                   c->why, fake_manager_status(manager, 1)->error);
+    ck_assert(fake_manager_status(manager, 1)->mounts_refused ==
+              (strstr(c->want_error, "allow") != NULL));
 }
 
 /* A volume that is there keeps its options, whatever the service says of it. */
