@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "common/model/legacy_text.h"
 #include "common/text.h"
 
 /* The managers' longest back-off. A task that has run for this long has recovered. */
@@ -413,7 +414,7 @@ static enum update_verdict judge_update(const Skep__Service *s)
     return service_in_rollback(s) ? UPDATE_ROLLING_BACK : UPDATE_ROLLING;
 }
 
-/* The message names the task that has ended the update. A later failure stands for it only if it
+/* The status names the task that has ended the update. A later failure stands for it only if it
  * is one of the same version. */
 static const Skep__Task *culprit_of_update(struct judge *j, const Skep__UpdateStatus *u)
 {
@@ -424,7 +425,8 @@ static const Skep__Task *culprit_of_update(struct judge *j, const Skep__UpdateSt
     for (size_t i = 0; i < j->in->task_count; i++) {
         const Skep__Task *t = j->in->tasks[i];
 
-        if (strstr(u->message, t->id) == NULL)
+        if (u->failed_task_id[0] != '\0' ? strcmp(u->failed_task_id, t->id) != 0
+                                         : !legacy_update_blames(u->message, t->id))
             continue;
         if (t->spec_version == last->spec_version)
             return last;

@@ -227,6 +227,9 @@ static void service_changed(struct script *s, const Skep__Service *from, const S
     if (status == NULL || message_equal((const ProtobufCMessage *)from->update_status,
                                         (const ProtobufCMessage *)status))
         return;
+    if (status->reason == REASON(TASK_FAILED) && status->completed_at == 0)
+        ASSERT(status->failed_task_id[0] != '\0' &&
+               legacy_update_blames(status->message, status->failed_task_id));
     print_time(s);
     print(s, "%s %s: %s%s\n", to->spec->annotations->name,
           enum_text(s, &skep__update_status__state__descriptor, (int)status->state, ""),

@@ -250,15 +250,17 @@ TEST(a_new_placement_is_awaited_until_the_update_ends)
     ck_assert(situation_verdict(&a, o).converged);
 }
 
-TEST(a_paused_update_keeps_its_cause_when_an_old_task_fails_later)
+/* 0.6.0 names the task only in the message. */
+TEST_LOOP(a_paused_update_keeps_its_cause_when_an_old_task_fails_later, 0, 2)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct situation s = { WITH(AS_SERVER, 2, CRASHED(1), CRASHED(2, .old_spec = true)),
                                  U(PAUSED) };
     struct situation_objects *o = situation_build(&a, &s);
 
-    o->service->update_status->message =
-        arena_printf(&a, "update paused due to failure of task %s", o->tasks[0]->id);
+    o->service->update_status->message = arena_printf(&a, "update paused due to failure of task %s",
+                                                      _i == 0 ? o->tasks[0]->id : "one");
+    o->service->update_status->failed_task_id = arena_strdup(&a, _i == 0 ? "" : o->tasks[0]->id);
     ck_assert_ptr_eq(situation_verdict(&a, o).update_cause.task, o->tasks[0]);
     o->tasks[0]->id[0] = '-'; /* the named task has left the history */
     ck_assert_ptr_null(situation_verdict(&a, o).update_cause.task);

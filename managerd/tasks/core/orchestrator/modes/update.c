@@ -50,10 +50,8 @@ static bool takes_release_back(const struct pass *p)
 
 /* ---- status ---- */
 
-enum status_change { CHANGE_STATE, CHANGE_TO_PREVIOUS, CHANGE_AWAIT_PROMOTION };
-
 static void set_status(struct pass *p, state_t state, Skep__Reason reason, const char *message,
-                       enum status_change change)
+                       const Skep__Task *failure)
 {
     Skep__Service service = *p->service;
     Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
@@ -70,11 +68,12 @@ static void set_status(struct pass *p, state_t state, Skep__Reason reason, const
     status.state = state;
     status.message = (char *)message;
     status.reason = reason;
+    status.failed_task_id = failure != NULL ? failure->id : (char *)"";
     status.awaited = NULL;
     status.canary_pending = status.canary_pending && state == SKEP__UPDATE_STATUS__STATE__PAUSED;
-    status.awaits_promotion = change == CHANGE_AWAIT_PROMOTION;
+    status.awaits_promotion = reason == REASON(AWAITS_PROMOTION);
     service.update_status = &status;
-    if (change == CHANGE_TO_PREVIOUS) {
+    if (state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED) {
         service.spec = service.previous_spec;
         service.previous_spec = NULL;
         service.replaced_spec = NULL;
@@ -322,7 +321,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
             route_claims_allow_return(p->env->store, p->service) &&
             !release_was_only_tried(p->env->store, p->service, p->service->previous_spec)) {
             set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED, reason_of(p, failure),
-                       message(p, "update rolled back", failure), CHANGE_TO_PREVIOUS);
+                       message(p, "update rolled back", failure), failure);
             return REACT_ROLL_BACK;
         }
         if (!back && routes_lose_protection(p->service->spec, p->service->previous_spec))
@@ -334,7 +333,7 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     }
     set_status(
         p, back ? SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED : SKEP__UPDATE_STATUS__STATE__PAUSED,
-        reason_of(p, failure), message(p, paused, failure), CHANGE_STATE);
+        reason_of(p, failure), message(p, paused, failure), failure);
     return REACT_PAUSE;
 }
 
@@ -363,7 +362,7 @@ void update_slots(struct pass *p, struct slot **slots, size_t n)
     p->update = u;
     if (u->stale_count > 0 && !u->rollout.active)
         set_status(p, SKEP__UPDATE_STATUS__STATE__UPDATING, REASON(NONE), "update in progress",
-                   CHANGE_STATE);
+                   NULL);
     if (u->stale_count > 0)
         start_some(p, u, slots, n);
 }
@@ -383,14 +382,14 @@ void update_end(struct pass *p)
         return;
     if (u->stale_count > 0 || canary_needs_promotion(p, u->slot_count))
         set_status(p, SKEP__UPDATE_STATUS__STATE__PAUSED, REASON(AWAITS_PROMOTION),
-                   "update paused until its canaries are promoted", CHANGE_AWAIT_PROMOTION);
+                   "update paused until its canaries are promoted", NULL);
     else if (rolling_back(u->state))
         set_status(p, SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED,
                    update_reason(p->service->update_status),
                    takes_release_back(p) ? p->service->update_status->message
                                          : "rollback completed",
-                   CHANGE_STATE);
+                   NULL);
     else
         set_status(p, SKEP__UPDATE_STATUS__STATE__COMPLETED, REASON(NONE), "update completed",
-                   CHANGE_STATE);
+                   NULL);
 }
