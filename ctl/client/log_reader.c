@@ -10,6 +10,7 @@
 #include "common/hash.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/model/legacy_text.h"
 #include "common/os.h"
 #include "common/text.h"
 #include "ctl/client/log_sorter.h"
@@ -323,10 +324,17 @@ static bool advance(struct log_reader *r, const Skep__LogMessage *m)
     return r->past == NULL;
 }
 
-/* Warnings have no codes. One about a task says that it has no node yet, and so no lines either. */
-bool log_warning_is_loss(const char *warning)
+struct log_gap log_gap(const Skep__LogsReadResponse *answer, size_t i)
 {
-    return strncmp(warning, "task ", strlen("task ")) != 0;
+    struct log_gap gap = { 0 };
+
+    if (i >= answer->n_gaps) {
+        gap.is_loss = legacy_log_gap(answer->warnings[i], gap.node_id.s);
+        return gap;
+    }
+    gap.is_loss = answer->gaps[i]->task_id[0] == '\0';
+    gap.node_id = id_from_str(id_valid(answer->gaps[i]->node_id) ? answer->gaps[i]->node_id : "");
+    return gap;
 }
 
 static void note_missing(struct log_reader *r, Skep__LogsReadResponse *answer)
@@ -340,7 +348,7 @@ static void note_missing(struct log_reader *r, Skep__LogsReadResponse *answer)
         (void)err_set(&r->missing, ERR_UNAVAILABLE,
                       "incomplete log stream: %" PRIu64 " lines were lost", answer->dropped);
     for (size_t i = 0; i < answer->n_warnings && r->missing.code == 0; i++) {
-        if (log_warning_is_loss(answer->warnings[i]))
+        if (log_gap(answer, i).is_loss)
             (void)err_set(&r->missing, ERR_UNAVAILABLE, "incomplete log stream: %.200s",
                           answer->warnings[i]);
     }

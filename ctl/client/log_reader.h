@@ -3,6 +3,7 @@
 #ifndef SKEP_CTL_CLIENT_LOG_READER_H
 #define SKEP_CTL_CLIENT_LOG_READER_H
 
+#include "common/id.h"
 #include "ctl/client/client.h"
 
 #define LOG_KEPT_MISSING "Logs of removed containers may be missing: %s."
@@ -35,7 +36,12 @@ void log_reader_pause(struct log_reader *r);
 void log_reader_resume(struct log_reader *r);
 /* Returns -ERR_UNAVAILABLE with the first reason if lines are missing so far. */
 int log_reader_check(const struct log_reader *r, struct err *e) MUST_CHECK;
-/* Tells whether a warning of an answer means that lines are missing. */
-bool log_warning_is_loss(const char *warning);
+
+struct log_gap {
+    bool is_loss;      /* lines are missing */
+    struct id node_id; /* may be empty */
+};
+/* Returns what the warning with this index is about. */
+struct log_gap log_gap(const Skep__LogsReadResponse *answer, size_t i);
 
 #endif

@@ -92,14 +92,13 @@ static void print_start(struct log_lines *l, const Skep__LogMessage *first)
                       q->tail > 0 ? "; --tail may leave out others" : "", hint);
 }
 
-/* Returns " (w1)" for a warning that begins with a node's id, or "". */
-static const char *host_of(struct log_lines *l, const char *warning)
+/* Returns " (w1)" for a warning about a node, or "". */
+static const char *host_of(struct log_lines *l, struct log_gap gap)
 {
-    char id[32];
     Skep__Object *o = NULL;
 
-    if (sscanf(warning, "node %31s", id) != 1 || !id_valid(id) ||
-        object_get(ctl_context(l->c), SKEP__KIND__KIND_NODE, id, &o, NULL) < 0)
+    if (gap.node_id.s[0] == '\0' ||
+        object_get(ctl_context(l->c), SKEP__KIND__KIND_NODE, gap.node_id.s, &o, NULL) < 0)
         return "";
     return arena_printf(&l->arena, " (%s)", terminal_line(&l->arena, node_name(o->node)));
 }
@@ -149,7 +148,7 @@ int log_lines_print(struct log_lines *l, bool *ret_done, struct err *e)
             continue; /* a follower gets it for the past, and again for the live lines */
         strings_add(&l->c->arena, &l->warned, r->warnings[i]);
         (void)fprintf(l->c->err, "warning: incomplete log stream: %s%s\n",
-                      terminal_line(&scratch, r->warnings[i]), host_of(l, r->warnings[i]));
+                      terminal_line(&scratch, r->warnings[i]), host_of(l, log_gap(r, i)));
     }
     if (r->dropped > 0)
         (void)fprintf(l->c->err, "warning: %" PRIu64 " messages were lost\n", r->dropped);

@@ -67,7 +67,7 @@ json_t *log_batch_json(const Skep__LogsReadResponse *answer)
                       log_line_text(&arena, m->data.data, m->data.len)));
     }
     for (size_t i = 0; i < answer->n_warnings && i < LOG_BATCH_WARNINGS_MAX; i++) {
-        if (log_warning_is_loss(answer->warnings[i]))
+        if (log_gap(answer, i).is_loss)
             (void)json_array_append_new(warnings, json_string(redact_printable(
                                                       &arena, answer->warnings[i], WARNING_CHARS)));
     }

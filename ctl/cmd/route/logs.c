@@ -226,21 +226,19 @@ static bool is_text(const void *value, const void *text)
     return strcmp(value, text) == 0;
 }
 
-/* The leader's warnings begin with "node ID", and come again with each subscription. */
-static void take_warning(struct route_logs *l, const char *text)
+/* The leader's warnings name nodes by their ids, and come again with each subscription. */
+static void take_warning(struct route_logs *l, const char *text, struct id node_id)
 {
     struct arena *a = &l->c->arena;
-    size_t start = strlen("node ");
+    const char *id = node_id.s[0] != '\0' ? strstr(text, node_id.s) : NULL;
 
     l->incomplete = true;
     if (map_find(&l->warnings, hash_str(text, 0), is_text, text) != NULL)
         return;
     map_add(&l->warnings, hash_str(text, 0), arena_strdup(a, text));
-    if (strncmp(text, "node ", start) == 0 && strlen(text) > start + ID_CHARS) {
-        const char *id = arena_printf(a, "%.*s", ID_CHARS, text + start);
-
-        text = arena_printf(a, "node %s%s", node_of(l, id)->name, text + start + ID_CHARS);
-    }
+    if (id != NULL)
+        text = arena_printf(a, "%.*s%s%s", (int)(id - text), text, node_of(l, node_id.s)->name,
+                            id + ID_CHARS);
     (void)fprintf(l->c->err, "warning: requests are missing: %s\n", terminal_line(a, text));
 }
 
@@ -268,7 +266,8 @@ static void take_message(struct route_logs *l, const Skep__LogMessage *m, int64_
                    m->is_stderr ? &skep__request_log_note__descriptor
                                 : &skep__logged_request__descriptor,
                    &data, NULL) < 0) {
-        take_warning(l, arena_printf(&l->c->arena, "node %s sent unreadable lines", m->node_id));
+        take_warning(l, arena_printf(&l->c->arena, "node %s sent unreadable lines", node->name),
+                     (struct id){ "" });
         return;
     }
     Skep__LoggedRequest *r = m->is_stderr ? NULL : (Skep__LoggedRequest *)data;
@@ -307,7 +306,7 @@ static int read_some(struct route_logs *l, struct log_reader *reader, bool *ret_
     for (size_t i = 0; i < answer->n_messages; i++)
         take_message(l, answer->messages[i], l->open.since);
     for (size_t i = 0; i < answer->n_warnings; i++)
-        take_warning(l, answer->warnings[i]);
+        take_warning(l, answer->warnings[i], log_gap(answer, i).node_id);
     if (answer->dropped > 0) {
         l->incomplete = true;
         (void)fprintf(l->c->err, "warning: %" PRIu64 " requests were lost\n", answer->dropped);

@@ -162,7 +162,7 @@ export function logsPanel(services, source, owner) {
       : query.values.since ? ['idle', !done ? 'Reading…' : error ? 'Incomplete' : 'Finished']
         : connected ? ['ok', 'Following'] : ['idle', 'Connecting…'];
     const left = query.values.since && cut && `only the newest ${number(LINES_MAX)} lines are shown; narrow the range or search`;
-    const named = [...warnings].map((warning) => warning.replace(/^node (\w{25}) /, (_, id) => `node ${nodeName(id)} `));
+    const named = [...warnings].map((warning) => warning.replace(/\b[0-9a-z]{25}\b/, nodeName));
     const expired = query.values.since && query.values.since < Date.now() - KEPT_MS && 'logs of removed containers are kept for a week only';
     const problems = [error, left, expired, ...named, skipped > 0 && `${plural(skipped, 'line')} came too fast to be shown`,
       !source && services().length > SERVICES_MAX && `only the first ${SERVICES_MAX} services are read`];

@@ -48,10 +48,10 @@ function networkName(id) {
 /** The problems of the last check, and the paths that hosts report as silent now. @returns {Problem[]} */
 function allProblems() {
   const checked = check.result?.problems ?? [];
-  const listed = new Set(checked.map(({ node, network, object }) => `${node} ${network} ${object.replace(/ \(.*/, '')}`));
-  const live = failingPaths().map(({ from, to, network }) =>
+  const live = failingPaths().filter(({ from, to, network }) => !checked.some((listed) =>
+    listed.what === 'path' && listed.node === from && listed.network === network && listed.object.split(' ').includes(nodeName(to)))).map(({ from, to, network }) =>
     ({ node: from, network, what: 'path', object: `to ${nodeName(to)}`, problem: 'no answer to probes; "Check now" tells more' }));
-  return [...checked, ...live.filter(({ node, network, object }) => !listed.has(`${node} ${network} ${object}`))];
+  return [...checked, ...live];
 }
 
 /** @param {Problem} problem */

@@ -28,16 +28,24 @@ static struct awaited *find(const struct log_roll *r, const char *node_id)
 
 /* ---- what the reader is told ---- */
 
-static void say(struct log_roll *r, bool is_note, const char *what, const char *name,
-                const char *why)
+/* `id` is that of the node or task of a warning, and NULL for a note. */
+static void say(struct log_roll *r, const char *id, bool is_task, const char *name, const char *why)
 {
-    CLEANUP_FREE char *text = xasprintf("%s %.255s %s", what, name, why);
+    CLEANUP_FREE char *text = xasprintf("%s %.255s %s", is_task ? "task" : "node", name, why);
+    const bool is_note = id == NULL;
     size_t *count = is_note ? &r->said.n_notes : &r->said.n_warnings;
     char ***list = is_note ? &r->said.notes : &r->said.warnings;
     const char *line = *count < WARNINGS_MAX ? text : "more nodes have faults; see `ctl node ls`";
 
-    if (*count <= WARNINGS_MAX && !text_list_has(*list, *count, text))
-        LIST_ADD(&r->arena, *count, *list, arena_strdup(&r->arena, line));
+    if (*count > WARNINGS_MAX || text_list_has(*list, *count, text))
+        return;
+    LIST_ADD(&r->arena, *count, *list, arena_strdup(&r->arena, line));
+    if (is_note)
+        return;
+    Skep__LogGap *gap = MESSAGE_NEW(&r->arena, log_gap);
+
+    *(is_task ? &gap->task_id : &gap->node_id) = arena_strdup(&r->arena, line == text ? id : "");
+    LIST_ADD(&r->arena, r->said.n_gaps, r->said.gaps, gap);
 }
 
 void log_roll_warn(struct log_roll *r, const char *node_id, const Skep__Node *node, const char *why)
@@ -48,7 +56,7 @@ void log_roll_warn(struct log_roll *r, const char *node_id, const Skep__Node *no
     /* Scripts expect the id in a reader's warnings. */
     const char *name = node != NULL && (is_note || erases) ? object_name(&node->base) : "";
 
-    say(r, is_note, "node", name[0] != '\0' ? name : node_id, why);
+    say(r, is_note ? NULL : node_id, false, name[0] != '\0' ? name : node_id, why);
 }
 
 /* Keeps one note for each service, with the sum of the bytes and the latest loss. */
@@ -73,9 +81,12 @@ void log_roll_take_note(struct log_roll *r, const char *node_id, const Skep__Kep
 
 void log_roll_tell(struct log_roll *r, struct arena *a, Skep__LogsReadResponse *answer)
 {
-    while (r->told < r->said.n_warnings)
+    for (; r->told < r->said.n_warnings; r->told++) {
         LIST_ADD(a, answer->n_warnings, answer->warnings,
-                 arena_strdup(a, r->said.warnings[r->told++]));
+                 arena_strdup(a, r->said.warnings[r->told]));
+        LIST_ADD(a, answer->n_gaps, answer->gaps,
+                 (void *)message_clone_arena(a, &r->said.gaps[r->told]->base));
+    }
     for (size_t i = 0; answer->done && i < r->said.n_notes; i++)
         LIST_ADD(a, answer->n_notes, answer->notes, arena_strdup(a, r->said.notes[i]));
     for (size_t i = 0; answer->done && i < r->said.n_kept; i++)
@@ -148,7 +159,7 @@ static void expect_task(struct log_roll *r, const struct core_env *env, const Sk
     if (t->node_id[0] == '\0') {
         if (t->desired_state <= SKEP__TASK_STATE__TASK_RUNNING && !r->request->follow &&
             r->said.n_warnings < WARNINGS_MAX / 2) /* leaves room for missing nodes */
-            say(r, false, "task", t->id, "has not been scheduled");
+            say(r, t->id, true, t->id, "has not been scheduled");
     } else if (node_is_ready(n)) {
         await(r, env, t->node_id, false);
     } else if (n != NULL || (r->request->n_task_ids == 1 && r->request->n_service_ids == 0)) {
@@ -169,12 +180,11 @@ static void expect_host(struct log_roll *r, const struct core_env *env, const Sk
     if (kept == NULL && obstacle == NULL)
         obstacle = log_requests_blocker(n);
     if (kept != NULL && !log_node_keeps(n))
-        say(r, true, "node", object_name(&n->base),
-            "runs an agentd before 0.6.0, which keeps none");
+        say(r, NULL, false, object_name(&n->base), "runs an agentd before 0.6.0, which keeps none");
     else if (obstacle == NULL)
         await(r, env, n->id, kept != NULL);
     else if (kept != NULL && !kept->erase)
-        say(r, true, "node", object_name(&n->base), obstacle);
+        say(r, NULL, false, object_name(&n->base), obstacle);
     else
         log_roll_warn(r, n->id, n, obstacle);
 }
@@ -187,7 +197,7 @@ static void name_removed_hosts(struct log_roll *r, const struct core_env *env)
     EACH_OBJECT (Skep__TimelineEntry, e, env->store, SKEP__KIND__KIND_TIMELINE_ENTRY) {
         if (e->what != NULL && e->what->started_at > since_ns &&
             strcmp(e->what->code, "node-removed") == 0)
-            say(r, true, "node", e->what->name, "was removed from the cluster");
+            say(r, NULL, false, e->what->name, "was removed from the cluster");
     }
 }
 

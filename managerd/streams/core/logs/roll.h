@@ -12,7 +12,7 @@ struct log_roll {
     const Skep__LogsOpenRequest *request;
     struct arena arena;
     struct awaited *awaited;     /* by node id */
-    Skep__LogsReadResponse said; /* only its warnings, notes and kept */
+    Skep__LogsReadResponse said; /* only its warnings, gaps, notes and kept */
     size_t told;                 /* the reader has the first warnings */
 };
 

@@ -187,6 +187,28 @@ TEST_LOOP(missing_lines_show_in_the_status, 0, ARRAY_LEN(endings))
     fake_deinit(&k);
 }
 
+TEST_LOOP(the_words_of_a_warning_decide_nothing, 0, 2)
+{
+    struct fake k = { 0 };
+    Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
+    Skep__LogGap gap = SKEP__LOG_GAP__INIT, *gaps = &gap;
+    char *warning = (char *)(_i == 0 ? "a replica has no host" : "task logs are out of reach");
+
+    fake_fill(&k);
+    *(_i == 0 ? &gap.task_id : &gap.node_id) = (char *)FAKE_NODE;
+    logs.warnings = &warning;
+    logs.gaps = &gaps;
+    logs.n_warnings = logs.n_gaps = 1;
+    logs.done = true;
+    k.logs = &logs;
+    struct result r = RUN(&k, "service", "logs", "api9");
+
+    ck_assert_int_eq(r.status, _i);
+    ck_assert_int_eq(strstr(r.err, " (host-1)") != NULL, _i);
+    result_free(&r);
+    fake_deinit(&k);
+}
+
 TEST(a_pause_renews_the_subscription)
 {
     struct fake k = { 0 };

@@ -201,12 +201,18 @@ TEST(unreachable_node_is_a_warning_not_a_wait)
     n->status->state = SKEP__NODE_STATE__NODE_DOWN;
     ck_assert_int_eq(fixture_update(&w->f, n), 0);
     add_task(w, "t3", 3, node_b); /* no second warning */
+    add_task(w, "t4", 4, "");
     struct id id = open_service(w, false);
     (void)publish(w, node_a, id, "t1", 0);
     ck_assert(read_logs(w, id, w, &out));
     ck_assert(out.done);
-    ck_assert_uint_eq(out.n_warnings, 1);
-    ck_assert_ptr_nonnull(strstr(out.warnings[0], "is not available"));
+    ck_assert(out.n_warnings == 2 && out.n_gaps == 2);
+    const size_t of_node = out.gaps[0]->node_id[0] == '\0';
+
+    ck_assert_ptr_nonnull(strstr(out.warnings[of_node], "is not available"));
+    ck_assert_str_eq(out.gaps[of_node]->node_id, node_b);
+    ck_assert_str_eq(out.gaps[of_node]->task_id, "");
+    ck_assert_str_eq(out.gaps[!of_node]->task_id, "t4");
     world_free(w);
 }
 
