@@ -388,17 +388,13 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
     }
 }
 
-/* Published ports need no proxy. The leader names a broken ingress network before the proxy. */
+/* Published ports need no proxy. */
 static bool lacks_only_proxy(struct why_answer *w, const Skep__Problem *p)
 {
-    bool only = w->f->service->spec->https == NULL && w->f->problems->n_floating > 0;
+    bool only = w->f->service->spec->https == NULL && strcmp(problem_cause(p), CAUSE_NO_PROXY) == 0;
 
-    for (size_t i = 0; only && i < w->f->problems->n_floating; i++) {
-        const Skep__FloatingAddress *f = w->f->problems->floating[i];
-        const char *text = arena_printf(w->a, "holder %s has no working proxy", f->hostname);
-
-        only = f->arrived && strstr(p->detail, text) != NULL;
-    }
+    for (size_t i = 0; only && i < w->f->problems->n_floating; i++)
+        only = w->f->problems->floating[i]->arrived;
     return only;
 }
 
@@ -589,8 +585,8 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
     const Skep__Problem *missing = problem_of(f, f->service->id, "replicas-missing");
 
     /* Only the leader knows whether a host answers without its agent. */
-    if (missing != NULL && strstr(missing->summary, "may still run") != NULL && f->task == NULL &&
-        w->status == WHY_FAILED)
+    if (missing != NULL && strcmp(problem_cause(missing), CAUSE_AGENT_SILENT) == 0 &&
+        f->task == NULL && w->status == WHY_FAILED)
         return arena_printf(w->a, "%s has a problem: it %s", who, missing->summary);
     if (w->suspected && w->status != WHY_WAITING)
         return arena_printf(w->a, "%s may have a problem: %s, but %s", who, good_news(w, slots),

@@ -10,6 +10,7 @@
 #include "managerd/host/no_leader.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/receivers.h"
+#include "managerd/store/levels.h"
 
 enum { TICK_MS = 1000, STORE_RETRY_MS = 5000, EXIT_WAIT_S = 3 };
 /* When its network returns, a manager may reach a receiver before it hears the leader. So it first
@@ -246,7 +247,8 @@ static void store_outbox(struct calls *calls, const Skep__Receiver *r, const str
     if (loop_now_ms(calls->loop) < health_of(calls)->notify_store_ms)
         return;
     CLEANUP_ARENA struct arena arena = { 0 };
-    const Skep__Receiver *record = outbox_record(o, r, &arena);
+    const Skep__Receiver *record =
+        outbox_record(o, r, level_of_cluster(replica_store(calls->replica)), &arena);
 
     if (record == NULL)
         return;

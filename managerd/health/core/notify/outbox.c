@@ -6,6 +6,8 @@
 
 #include "common/backoff.h"
 #include "common/message.h"
+#include "common/model/legacy_text.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "common/utf8.h"
 #include "managerd/model/receivers.h"
@@ -122,11 +124,12 @@ static struct outbox_entry *find_entry(const struct outbox *o, const Skep__Probl
     return NULL;
 }
 
-/* One code covers all faults of a host. The detail's first sentence names the fault. */
+/* One code covers all faults of a host. */
 static bool has_new_cause(const Skep__Problem *told, const Skep__Problem *p)
 {
     return strcmp(p->code, "node-unfit") == 0 &&
-           strncmp(told->detail, p->detail, strcspn(p->detail, ".")) != 0;
+           (told->cause[0] != '\0' ? strcmp(told->cause, p->cause) != 0
+                                   : !legacy_same_fault(told->detail, p->detail));
 }
 
 /* The text stays critical until the problem ends, so one that flaps is sent only once more. */
@@ -328,7 +331,8 @@ void outbox_on_result(struct outbox *o, uint64_t now_ms, const char *error)
     }
 }
 
-Skep__Receiver *outbox_record(const struct outbox *o, const Skep__Receiver *stored, struct arena *a)
+Skep__Receiver *outbox_record(const struct outbox *o, const Skep__Receiver *stored, uint32_t level,
+                              struct arena *a)
 {
     Skep__Receiver *r = arena_dup(a, stored, sizeof(*stored));
 
@@ -341,7 +345,8 @@ Skep__Receiver *outbox_record(const struct outbox *o, const Skep__Receiver *stor
             continue;
         Skep__Notice *n = MESSAGE_NEW(a, notice);
 
-        n->problem = e->problem;
+        n->problem = arena_dup(a, e->problem, sizeof(*e->problem));
+        n->problem->cause = level >= LEVEL_8 ? e->problem->cause : (char *)"";
         n->announced = e->stage == ANNOUNCED;
         r->notices[r->n_notices++] = n;
     }

@@ -49,8 +49,8 @@ bool outbox_take(struct outbox *o, uint64_t now_ms, struct arena *a, struct news
 void outbox_postpone(struct outbox *o, uint64_t until_ms);
 /* error is "" if the receiver has accepted the message. */
 void outbox_on_result(struct outbox *o, uint64_t now_ms, const char *error);
-/* Returns the receiver as it should be stored, or NULL if it is stored so. */
-Skep__Receiver *outbox_record(const struct outbox *o, const Skep__Receiver *stored,
+/* Returns the receiver as it should be stored at this feature level, or NULL if it is stored so. */
+Skep__Receiver *outbox_record(const struct outbox *o, const Skep__Receiver *stored, uint32_t level,
                               struct arena *a);
 
 #endif

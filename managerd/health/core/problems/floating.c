@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "common/model/reason.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/visitors.h"
@@ -124,6 +125,8 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
              (!is_checked &&
               s->now_ns - store_cluster(s->store)->meta->updated_at < FIRST_REPORTS_NS))
         p->severity = SKEP__PROBLEM__SEVERITY__NOTICE;
+    if (why == visitors_no_proxy)
+        p->cause = (char *)CAUSE_NO_PROXY;
     scan_merge(s, SECOND, p);
 }
 

@@ -94,6 +94,7 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
     p->id = (char *)s->id;
     p->name = (char *)s->name;
     p->summary = (char *)summary;
+    p->cause = (char *)"other";
     p->detail = problem_sentence(s->arena, detail);
     if (scan_find(s, p) == NULL)
         map_add(&s->findings, hash_of(p), f);
@@ -108,6 +109,7 @@ void scan_merge(struct scan *s, const char *separator, const Skep__Problem *p)
         return;
     first->summary = arena_printf(s->arena, "%s, and %s", first->summary, p->summary);
     first->severity = MAX(first->severity, p->severity);
+    first->cause = strcmp(first->cause, p->cause) == 0 ? p->cause : (char *)"other";
     if (strcmp(first->detail, p->detail) != 0 &&
         strlen(first->detail) + strlen(separator) + strlen(p->detail) < PROBLEM_TEXT_BYTES_MAX)
         first->detail = arena_printf(s->arena, "%s%s%s", first->detail, separator, p->detail);

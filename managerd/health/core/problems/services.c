@@ -94,12 +94,16 @@ static Skep__Problem *report_unheard(struct scan *s, const struct verdict *v)
     }
     if (v->running >= v->replicas_desired || count < v->replicas_desired)
         return NULL;
-    return report(s, PROBLEM_REPLICAS_MISSING,
-                  arena_printf(s->arena, "may still run on %s, whose agent is silent",
-                               scan_node_name(s, node_id)),
-                  &(struct cause){ .text = "Skep can neither check nor restart it there. Run "
-                                           "'systemctl status skep-agentd' on that host",
-                                   .since_ns = v->cause.since_ns });
+    Skep__Problem *p =
+        report(s, PROBLEM_REPLICAS_MISSING,
+               arena_printf(s->arena, "may still run on %s, whose agent is silent",
+                            scan_node_name(s, node_id)),
+               &(struct cause){ .text = "Skep can neither check nor restart it there. Run "
+                                        "'systemctl status skep-agentd' on that host",
+                                .since_ns = v->cause.since_ns });
+
+    p->cause = (char *)CAUSE_AGENT_SILENT;
+    return p;
 }
 
 static Skep__Problem *report_fault(struct scan *s, const Skep__Service *service,

@@ -153,6 +153,7 @@ void timeline_put(struct timeline *t, const struct store *s, const Skep__Timelin
     p->name = utf8_clean_head(&arena, p->name, NAME_BYTES_MAX);
     p->summary = utf8_clean_head(&arena, p->summary, NAME_BYTES_MAX);
     p->detail = utf8_clean_head(&arena, p->detail, DETAIL_BYTES_MAX);
+    p->cause = (char *)""; /* only open problems need it, and older levels omit it */
     e->stack = utf8_clean_head(&arena, e->stack, NAME_BYTES_MAX);
     e->n_services = MIN(e->n_services, (size_t)SERVICES_MAX);
     e->count = MAX(e->count, 1u);

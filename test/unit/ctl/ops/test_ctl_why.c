@@ -582,8 +582,30 @@ TEST(a_published_port_needs_no_proxy_on_the_holder)
                  "floating[0].hostname=w1 floating[0].arrived=true");
     facts.problems = list;
     expect("failed", "Entrance");
+    list->open[0]->detail = (char *)"Its holder w1 has no working proxy. Its holder w2 is down.";
+    expect("failed", "Entrance");
     list->open[0]->detail = (char *)"Its holder w1 has no working proxy. No other host can";
+    expect("ok", "may have a problem"); /* as a leader of 0.6.0 says it */
+    list->open[0]->cause = (char *)"other";
+    expect("failed", "Entrance");
+    spec_set_all(&list->base, &fx.arena, "open[0].cause=no-proxy open[0].detail=reworded");
     expect("ok", "may have a problem");
     spec_set(&web->spec->base, &fx.arena, "https.routes[0]=a.test:80");
     expect("failed", "Entrance");
+}
+
+TEST(a_service_that_may_run_without_its_agent_is_not_called_stopped)
+{
+    Skep__ProblemListResponse *list = MESSAGE_NEW(&fx.arena, problem_list_response);
+
+    (void)add_task(1, S(FAILED), "oops");
+    spec_set_all(&list->base, &fx.arena, "open[0].code=replicas-missing");
+    list->open[0]->id = web->id;
+    list->open[0]->summary = (char *)"may still run on w1";
+    facts.problems = list;
+    expect("failed", "web has a problem: it may still run"); /* as a leader of 0.6.0 says it */
+    list->open[0]->cause = (char *)"other";
+    expect("failed", "web does not work");
+    spec_set_all(&list->base, &fx.arena, "open[0].cause=agent-silent open[0].summary=lingers");
+    expect("failed", "web has a problem: it lingers");
 }

@@ -11,6 +11,7 @@
 #include "managerd/health/delivery.h"
 #include "managerd/model/control.h"
 #include "managerd/model/receivers.h"
+#include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -26,7 +27,8 @@ static struct world {
     unsigned generation;      /* another one gives the subjects new ids */
     bool down, frozen, critical;
     unsigned criticals;
-    const char *fault; /* makes the subjects unfit nodes */
+    const char *fault, *cause; /* make the subjects unfit nodes */
+    uint32_t level;
     unsigned messages, writes, dropped, starts[SUBJECTS], ends[SUBJECTS];
 } w;
 
@@ -39,7 +41,7 @@ static void elect(void)
 static void setup(void)
 {
     fixture_init(&f, 1);
-    w = (struct world){ .stored = MESSAGE_NEW(&f.arena, receiver) };
+    w = (struct world){ .stored = MESSAGE_NEW(&f.arena, receiver), .level = LEVEL_NEWEST };
     spec_set_all(&w.stored->base, &f.arena, "id=aaaaabbbbbcccccdddddeeeee type=json after=1m");
     elect();
 }
@@ -79,6 +81,7 @@ static void observe(struct arena *a)
         if (w.fault != NULL) {
             spec_set_all(&p->base, a, "kind=node code=node-unfit");
             p->detail = arena_printf(a, "%s. It is %u.", w.fault, (unsigned)w.now_ms);
+            p->cause = (char *)w.cause;
         }
         if (((w.open & ~w.unchecked) >> i & 1) != 0)
             open[list.n_open++] = p;
@@ -113,10 +116,11 @@ static void pass(unsigned seconds, unsigned open)
                 receive(&news);
             outbox_on_result(&w.outbox, w.now_ms, w.down ? arena_printf(&a, "error %u", s) : "");
         }
-        const Skep__Receiver *record = outbox_record(&w.outbox, w.stored, &a);
+        const Skep__Receiver *record = outbox_record(&w.outbox, w.stored, w.level, &a);
 
         if (record != NULL && !w.frozen) {
             w.stored = (Skep__Receiver *)message_clone_arena(&f.arena, &record->base);
+            ck_assert_int_eq(level_fit(&w.stored->base, w.level, NULL), 0);
             w.writes++;
         }
     }
@@ -131,11 +135,19 @@ TEST(short_problems_are_not_sent)
     ck_assert_uint_eq(w.messages + w.writes, 0);
 }
 
-TEST(another_fault_of_an_unfit_node_is_sent_too)
+/* Level 7 stores no cause, so a new leader has only the words. */
+TEST_LOOP(another_fault_of_an_unfit_node_is_sent_too, LEVEL_7, LEVEL_8 + 1)
 {
+    w.level = (uint32_t)_i;
     w.fault = "The port is closed";
+    w.cause = "port";
     pass(HOUR_S, 1);
-    w.fault = "The disk is full";
+    elect();
+    w.fault = w.level == LEVEL_8 ? "In other words" : w.fault;
+    pass(HOUR_S, 1);
+    ck_assert_uint_eq(w.starts[0], 1);
+    w.fault = w.level == LEVEL_8 ? w.fault : "The disk is full";
+    w.cause = "disk";
     pass(HOUR_S, 1);
     pass(HOUR_S, 0);
     ck_assert(w.starts[0] == 2 && w.ends[0] == 1 && w.writes == 3);

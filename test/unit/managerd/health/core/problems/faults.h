@@ -67,6 +67,7 @@ static const struct row {
     int64_t
         own_left_ns; /* not 0: the secret "own" has a certificate that expires after this time */
     const char *no_leader, *manager_error, *manager_lacks, *unchecked, *receiver, *repository, *run;
+    const char *cause; /* of the first problem, if not NULL */
     struct dispatcher_load load;
     uint64_t commit_wait_ms;
     unsigned full, reserve, unreachable, silent; /* a bit per manager */
@@ -83,6 +84,9 @@ static const struct row {
     { "node-unfit:m2",
       .node = "fitness.verdict=NO_TASKS fitness.fault=ENGINE fitness.reason=oops" },
     { "node-unfit:m2!", .node = "fitness.fault=ENGINE fitness.reason=oops fitness.restraint=off" },
+    { "node-unfit:m2", .cause = "check-1-3",
+      .node = "fitness.verdict=NO_TASKS fitness.fault=DISK fitness.symptom.cause=DISK_FULL "
+              "fitness.reason=oops" },
     { "", .node = "fitness.verdict=NO_TASKS fitness.fault=ENGINE "
                   "fitness.reason=oops fitness.recovering=true" },
     { "leader-overloaded:default", .load = { .overloaded = true } },
@@ -102,7 +106,10 @@ static const struct row {
     { "root-ca-expiring:default!", .health = "root_ca_expires_at=1719h" },
     { "", .health = "root_ca_expires_at=1721h backup.taken_at=953h" },
     { "cluster-backup-old:default", .health = "backup.taken_at=951h" },
-    { "floating-address-unserved:default!", .cluster = FLOATS, .node = FLOAT "error=oops" },
+    { "floating-address-unserved:default!", .cluster = FLOATS, .node = FLOAT "error=oops",
+      .cause = "other" },
+    { "floating-address-unserved:default!", .cluster = FLOATS, .service = ROUTE,
+      .cause = "no-proxy", .node = FLOAT "held=true description.proxy_fails=true" },
     { "floating-address-unserved:default", .cluster = FLOATS, .node = FLOAT "held=true " DRAINED },
     { "floating-address-unserved:default", .cluster = FLOATS,
       .node = FLOAT "held=true " DRAINED "description.proxy_fails=true" },

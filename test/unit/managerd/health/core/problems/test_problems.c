@@ -260,6 +260,8 @@ TEST_LOOP(each_fault_is_listed_once, 0, ARRAY_LEN(rows))
     ck_assert_uint_eq(p.list->n_unchecked, r->unchecked != NULL);
     if (r->unchecked != NULL)
         ck_assert_ptr_nonnull(strstr(p.list->unchecked[0], r->unchecked));
+    if (r->cause != NULL)
+        ck_assert_str_eq(p.list->open[0]->cause, r->cause);
 }
 
 TEST(a_hanging_disk_is_shown_although_the_managers_cannot_store_that)
@@ -600,6 +602,17 @@ TEST(a_host_that_answers_without_its_agent_is_told_from_a_dead_one)
     ck_assert(blames_the_agent(NOW_NS + MINUTE_NS));
     with(&beat, "checks[0].result=FAILS");
     ck_assert(!blames_the_agent(NOW_NS + MINUTE_NS));
+}
+
+TEST(replicas_without_their_agent_have_a_cause_of_their_own)
+{
+    build(
+        &(struct row){ .task = "node_id=n2", .node = DOWN "status.since=1000h status.reason=70" });
+    check_at(NOW_NS + 10 * MINUTE_NS);
+    const Skep__Problem *last = p.list->open[p.list->n_open - 1];
+
+    ck_assert_str_eq(last->code, "replicas-missing");
+    ck_assert_str_eq(last->cause, CAUSE_AGENT_SILENT);
 }
 
 TEST_LOOP(no_drain_is_advised_for_data_in_a_folder, 0, 2)
