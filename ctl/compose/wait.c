@@ -222,25 +222,6 @@ static int judge_services(struct waiter *w, struct context *c, struct err *e)
 
 /* ---- telling ---- */
 
-/* Scripts may match the agents' words, so only a terminal gets others. */
-static const char *in_plain_words(const struct waiter *w, const char *text)
-{
-    static const char *const words[][2] = {
-        { "its networks have not arrived", "its host is still setting up the network" },
-        { "the routed port", "the container's port" },
-        { "a routed port", "the container's port" },
-    };
-
-    for (size_t i = 0; heading_is_for_person(w->c) && i < ARRAY_LEN(words); i++) {
-        const char *at = strstr(text, words[i][0]);
-
-        if (at != NULL)
-            text = arena_printf(w->scratch, "%.*s%s%s", (int)(at - text), text, words[i][1],
-                                at + strlen(words[i][0]));
-    }
-    return terminal_line(w->scratch, text);
-}
-
 static const char *reason_of(struct waiter *w, const struct watched *x)
 {
     const Skep__Task *t = x->task;
@@ -262,7 +243,7 @@ static const char *reason_of(struct waiter *w, const struct watched *x)
             t->status->message[0] != '\0' ? t->status->message : task_state_name(t->status->state);
     else if (x->now->update_status != NULL && x->now->update_status->message[0] != '\0')
         text = x->now->update_status->message;
-    text = in_plain_words(w, text);
+    text = terminal_line(w->scratch, text);
     if (reason_is_dependency(task_reason(t))) /* the node would seem to be the dependency's */
         return text;
     return node != NULL ? arena_printf(w->scratch, "%s (on %s)", text, node_name(node)) : text;
@@ -555,9 +536,9 @@ static void tell_closed_ports(struct waiter *w)
                 continue;
             (void)fprintf(w->c->err, "Warning: %s runs, but cannot answer its route: %s\n",
                           compose_name(x->now->spec),
-                          in_plain_words(w, task_error(t)[0] != '\0'
-                                                ? task_error(t)
-                                                : "a routed port is not open yet"));
+                          terminal_line(w->scratch, task_error(t)[0] != '\0'
+                                                        ? task_error(t)
+                                                        : "a routed port is not open yet"));
             break;
         }
     }

@@ -95,7 +95,9 @@ TEST_LOOP(what_if_prints_the_fate, 0, data_situation_count)
 
     says(report_of(&w, true), s->what_if);
     if (strstr(report_of(&w, true), "volume move shop_data@n2") != NULL)
-        says(report_of(&w, true), "after the loss run 'ctl volume move");
+        says(report_of(&w, true), "apply only after the failover");
+    if (fate == IF_LOST_WAITS && s->mirror == NULL)
+        ck_assert_ptr_null(strstr(report_of(&w, true), "apply only after"));
     ck_assert_msg(fate == s->fate, "%s: %d", s->name, (int)fate);
     if (fate == IF_LOST_FOLLOWS)
         says(report_of(&w, true), "No volume or image");
