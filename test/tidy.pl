@@ -1,5 +1,6 @@
 #!/usr/bin/perl
-# The rules of the tree that a compiler does not know. Arguments: C sources and headers, root-relative.
+# The rules of the tree that a compiler does not know. Arguments: C sources and headers, and the page's scripts,
+# root-relative.
 # Prints one line per finding, `path:line: what`, and closes with files that keep all rules and those
 # that do not. Comments and strings are blanked before the code is looked at.
 use strict;
@@ -295,6 +296,103 @@ sub check_portable {
         while $text =~ m{^#include ($header)|"(/proc/(?:self|%))|"[^"\n]*(?<= )(%m)\b}gm;
 }
 
+# Skep's programs decide by codes, so only legacy_text.c may read their wording. Elsewhere a function that compares
+# a text with words, looks into a message, or searches for a variable needs a line in test/text_readers.txt.
+my $string = qr/"(?:\\.|[^"\\\n])*"/;
+my $words = qr/[[:alpha:]]{2}[:;,.]? | [[:alpha:]]{2}/;
+my $message = qr/(?:\b|_)(?:message|error|detail|summary|reason|why|warning|failure|advice|refusal|restraint|obstacle|waits
+                 |verdict|sentence|problem|fault|degraded)s?(?:\[[^]]*\])?["')\s]*$/ix;
+my $searches = qr/strstr|strcasestr|memmem/;
+my $compares = qr/$searches|strn?(?:case)?cmp|memcmp|fnmatch|sscanf|regexec|text_begins|text_after|same|same_text|text_list_has/;
+my (%readers, %shared_words);
+
+sub read_file {
+    open my $fh, '<', $_[0] or die "$_[0]: $!\n";
+    return do { local $/; <$fh> };
+}
+
+sub has_words {
+    my ($code, @names) = @_;
+    return 1 if grep { /$words/ } $code =~ /($string)/g;
+    return grep { my $name = $_; grep { $_->{$name} } @names } $code =~ s/$string//gr =~ /(?<![\w.>])(\w+)/g;
+}
+
+# Returns the macros, variables and tables that this code gives words.
+sub named_words {
+    my ($code) = @_;
+    my %names;
+    while ($code =~ /^#define (\w+) ((?:.*\\\n)*.*)|(?<![\w.>])(\w+)(?:\[\w*\])* =\s+((?:\{(?:$string|[^;"])*|(?:\w+printf\([^;"]*)?$string))/gm) {
+        my ($name, $value) = ($1 // $3, $2 // $4);
+        $names{$name} = 1 if has_words($value, \%names);
+    }
+    return \%names;
+}
+
+sub reads_text {
+    my ($call, $list, @names) = @_;
+    my @arguments = $list =~ /((?:$string|'(?:\\.|[^'])'|(\((?:$string|'(?:\\.|[^'])'|[^()"']|(?2))*\))|[^,"'(])+)/g;
+    @arguments = @arguments[grep { $_ % 2 == 0 } 0 .. $#arguments];
+    my $is_whole = $call =~ /^(strcmp|strcasecmp|same|same_text|text_list_has)$/;
+    return undef if $list =~ /\bcmd->name\b/; # the names of commands have spaces
+    return 'compares with words' if has_words($is_whole ? $list =~ s/\w+\[[^]]*\]//gr : $list, @names);
+    return 'looks into a message' if grep({ /$message/ && !/^\s*$string\s*$/ } @arguments) && (!$is_whole || $list =~ /(^|,)\s*"[^"]/);
+    return 'searches for a variable' if $call =~ /^$searches$/ && $arguments[$call eq 'memmem' ? 2 : 1] =~ s/$string//gr =~ /[a-z]/;
+    return undef;
+}
+
+# Returns [offset, function, what it does] for each call that reads a text.
+sub readings_in_c {
+    my ($code) = @_;
+    my $body = qr/^\{\n.*?^\}/ms;
+    my ($of_file, @found) = named_words($code =~ s/$body//gr);
+    while ($code =~ /(\w+)\([^;{}]*\)\n($body)/g) {
+        my ($function, $inside, $start, $of_function) = ($1, $2, $-[2]);
+        while ($inside =~ /(?<![\w.>])($compares)(\((?:$string|'(?:\\.|[^'])'|[^()"']|(?2))*\))/g) {
+            my ($call, $list, $at) = ($1, substr($2, 1, -1), $start + $-[0]);
+            my $how = reads_text($call, $list, \%shared_words, $of_file, $of_function //= named_words($inside));
+            push @found, [$at, $function, $how] if $how;
+        }
+    }
+    return @found;
+}
+
+sub readings_in_page {
+    my ($code) = @_;
+    my $literal = qr{'[^'\n]*'|`[^`\n]*`|/(?:\\.|[^/\n])+/};
+    my @found;
+    while ($code =~ /(\w*)\)?\??\.(?:includes|startsWith|endsWith|indexOf|match|search|replace|split)\(($literal)?|($literal)\w*\.(?:test|exec)\(([\w.]*)/g) {
+        my ($text, $needle, $at) = ($1 // $4, $2 // $3 // '', $-[0]);
+        my $how = $needle =~ $words ? 'compares with words' : $text =~ $message ? 'looks into a message' : next;
+        push @found, [$at, (substr($code, 0, $at) =~ /.*\bfunction (\w+)/s)[0] // 'main', $how];
+    }
+    return @found;
+}
+
+sub read_readers {
+    my @headers;
+    for (grep { !/^#|^$/ } split /\n/, read_file('test/text_readers.txt')) {
+        my ($file, $functions, $whose) = split ' ', $_, 3;
+        finding('test/text_readers.txt', 1, "not FILE FUNCTION,... WHOSE: $_"), next if !$whose || !-e $file;
+        $readers{$file}{$_} = 0 for split /,/, $functions;
+    }
+    find(sub { push @headers, $File::Find::name if /\.h$/ }, qw(agentd common ctl managerd));
+    %shared_words = map { $_ => 1 } grep { !/[a-z]/ } map { keys %{ named_words(read_file($_)) } } @headers;
+}
+
+sub check_wording {
+    my ($file, $text) = @_;
+    return if $file !~ m{^(agentd|common|ctl|managerd)/} || $file eq 'common/model/legacy_text.c';
+    read_readers() if !%readers;
+    my $code = $text =~ s{($string|'(?:\\.|[^'\\\n])*')|(/\*.*?\*/)}{$1 // $2 =~ tr/\n/ /cr}gser;
+    my $listed = $readers{$file} // {};
+    for ($file =~ /\.js$/ ? readings_in_page($code) : readings_in_c($code)) {
+        my ($at, $function, $how) = @$_;
+        next if exists $listed->{$function} && ++$listed->{$function};
+        finding($file, 1 + (substr($code, 0, $at) =~ tr/\n//), "$function() $how: send a code, or say in test/text_readers.txt whose text it is");
+    }
+    finding($file, 1, "$_() no longer needs its line in test/text_readers.txt") for grep { !$listed->{$_} } sort keys %$listed;
+}
+
 # The Makefile names the tests' programs after the file alone.
 my %tests_named;
 sub check_test_place {
@@ -307,10 +405,13 @@ sub check_test_place {
 }
 
 for my $file (@ARGV) {
-    open my $fh, '<', $file or die "$file: $!\n";
-    my $text = do { local $/; <$fh> };
-    close $fh;
+    my $text = read_file($file);
     my $before = $bad;
+    check_wording($file, $text);
+    if ($file =~ /\.js$/) {
+        $bad == $before ? $clean++ : $dirty++;
+        next;
+    }
     my @lines = split /\n/, $text;
     my @code = split /\n/, blank($text);
     finding($file, 1, scalar(@lines) . " lines, limit $limit{file_lines}") if @lines > $limit{file_lines};

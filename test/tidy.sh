@@ -31,6 +31,7 @@ else
     files=$(tracked)
 fi
 sources=$(grep -E '\.[ch]$' <<<"$files" | while read -r f; do [ ! -f "$f" ] || echo "$f"; done)
+page=$(grep -E '^ctl/ui/page/.*\.js$' <<<"$files" | while read -r f; do [ ! -f "$f" ] || echo "$f"; done)
 scripts=$(while read -r f; do
     [ -f "$f" ] || continue
     case $f in
@@ -41,15 +42,17 @@ scripts=$(while read -r f; do
 done <<<"$files")
 passed=0 failed=0
 
-if [ -n "$sources" ]; then
-    test/platforms/clang_format.sh --version >/dev/null || { echo "FAILED the format check needs clang-format 14" && failed=1; }
+if [ -n "$sources$page" ]; then
     # shellcheck disable=SC2086
-    out=$(perl test/tidy.pl $sources)
+    out=$(perl test/tidy.pl $sources $page)
     line=$(tail -n 1 <<<"$out")
     head -n -1 <<<"$out"
     passed=$((passed + ${line%% *}))
     line=${line#*, }
     failed=$((failed + ${line%% *}))
+fi
+if [ -n "$sources" ]; then
+    test/platforms/clang_format.sh --version >/dev/null || { echo "FAILED the format check needs clang-format 14" && failed=$((failed + 1)); }
     passed=$((passed + $(wc -l <<<"$sources")))
     while read -r count f; do
         [ -n "$f" ] || continue
