@@ -4,7 +4,7 @@
 # its lab's daemons and containers. Closes with the machine's load, the tests that were skipped or failed, and the totals.
 #   test/cluster/run.sh [-h] [-c FILE] [-j JOBS] [-k] [-l] [-r TIMES] [-b PROCESSES] [test_x.sh | slow/x.sh | SUITE ...]
 #     -c  for check_all.sh: records the results in this file, and leaves out what has passed on this source (test/results.sh)
-#     -j  tests at a time (default: three for two cores; CONTRIBUTING.md has the measurement)
+#     -j  tests at a time (default: three for two cores)
 #     -k  stops at the first test that fails and keeps its lab, unless the test has removed that itself
 #     -l  only lists the tests, with their subjects
 #     -r  runs the tests this many times; every run counts
