@@ -141,7 +141,7 @@ static void finish(void *ctx)
     if (!replica_leading(h->replica))
         return;
     floating_end_call(replica_core(h->replica, &floating_ops), h->error.message,
-                      loop_now_ms(h->loop));
+                      h->error.code == ERR_PRECONDITION, loop_now_ms(h->loop));
     replica_wake_cores(h->replica);
 }
 

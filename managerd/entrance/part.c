@@ -2,6 +2,7 @@
 
 #include "managerd/entrance/core/floating.h"
 #include "managerd/entrance/floating_hook.h"
+#include "managerd/https/part.h"
 
 static void *create_floating(void)
 {
@@ -16,6 +17,7 @@ static void destroy_floating(void *core)
 static void init(struct calls *calls)
 {
     entrance_of(calls)->floating_hook = floating_hook_new(calls->loop, calls->replica);
+    floating_use_traffic(replica_core(calls->replica, &floating_ops), &https_of(calls)->traffic);
 }
 
 static void deinit(struct calls *calls)

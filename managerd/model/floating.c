@@ -139,8 +139,38 @@ bool floating_lacks_reports(const struct store *s, const char *address)
 
 /* ---- who can hold an address ---- */
 
-/* A hook brings the address to any host. Without one, a host outside the address's subnet may still
- * be on its cable, but it is only tried if no host is inside. */
+bool floating_excludes(const Skep__Node *node)
+{
+    const Skep__Annotations *an = node != NULL ? object_annotations(&node->base) : NULL;
+
+    for (size_t i = 0; an != NULL && i < an->n_labels; i++) {
+        if (strcmp(an->labels[i]->key, FLOATING_LABEL) == 0)
+            return strcmp(an->labels[i]->value, "none") == 0;
+    }
+    return false;
+}
+
+const Skep__FloatingAttempt *floating_attempt(const Skep__FloatingAddress *f, const char *node_id)
+{
+    for (size_t i = 0; f != NULL && i < f->n_tried; i++) {
+        if (strcmp(f->tried[i]->node_id, node_id) == 0)
+            return f->tried[i];
+    }
+    return NULL;
+}
+
+const char *floating_attempt_text(const Skep__FloatingAddress *f, const char *node_id)
+{
+    static const char *const texts[] = { "was refused by the provider",
+                                         "failed more requests than the holder before it",
+                                         "got no requests, unlike the holder before it" };
+    const Skep__FloatingAttempt *e = floating_attempt(f, node_id);
+
+    return e != NULL ? texts[MIN((size_t)e->outcome, ARRAY_LEN(texts) - 1)] : NULL;
+}
+
+/* A hook needs no link. Without one, a host outside the address's subnet may still be on its cable,
+ * but it is only tried if no host is inside. */
 static bool needs_link(const struct store *s, const char *address)
 {
     return floating_settings(s)->hook[0] == '\0' && floating_has_link(s, address);
@@ -154,6 +184,8 @@ static const char *obstacle_of(struct arena *a, const Skep__Node *node, const ch
 
     if (why != NULL)
         return why;
+    if (floating_excludes(node))
+        return "has the label " FLOATING_LABEL "=none";
     if (status == NULL)
         return node->description->feature_level < LEVEL_6 ? "has an agent that is too old"
                                                           : "has not checked the address yet";
@@ -170,13 +202,61 @@ const char *floating_obstacle(struct arena *a, const struct store *s, const Skep
 
 /* A host that still has the address needs no move. A worker's loss is noticed sooner than a
  * manager's, which may take an election first. */
-static int rank_of(const Skep__Node *node, const char *address, const char *beside)
+static int rank_of(const Skep__Node *node, const Skep__FloatingAddress *f, const char *address,
+                   const char *beside)
 {
     bool is_active = node->spec == NULL ||
                      node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 
-    return 16 * !node_unfit_for_visitors(node) + 8 * floating_is_on(node, address) + 4 * is_active +
-           2 * (strcmp(node->id, beside) == 0) + (node->manager == NULL);
+    return 32 * !node_unfit_for_visitors(node) + 16 * (floating_attempt(f, node->id) == NULL) +
+           8 * floating_is_on(node, address) + 4 * is_active + 2 * (strcmp(node->id, beside) == 0) +
+           (node->manager == NULL);
+}
+
+static bool has_just_failed(const Skep__FloatingAddress *f, const char *node_id)
+{
+    return floating_attempt(f, node_id) != NULL && !floating_attempt(f, node_id)->earlier;
+}
+
+/* Tells whether the host to which the visitors go is down. */
+static bool is_lost(const struct store *s, const Skep__FloatingAddress *f)
+{
+    const bool is_refused = f->phase == FLOATING_PHASE(REJECTED) && !f->arrived;
+
+    return node_is_down(store_node(s, is_refused ? f->former_node_id : f->node_id));
+}
+
+/* Returns a host for an address without candidates. Say that n1 is drained, and n2 and n3 fail: n1
+ * gets it back. If n1 fails too, the cause lies elsewhere, and it ends on n2. Refused hosts take
+ * turns instead, which moves no visitor, because the provider may only be down. */
+static const Skep__Node *last_resort(struct arena *a, const struct store *s,
+                                     const Skep__FloatingAddress *f, bool has_routes)
+{
+    const Skep__Node *holder = store_node(s, f->node_id);
+    const Skep__Node *former = f->before != NULL ? store_node(s, f->before->node_id) : NULL;
+    const bool is_sound = floating_obstacle(a, s, holder, f->address, has_routes) == NULL;
+    const bool has_left = former != NULL && former != holder &&
+                          (f->arrived || strcmp(f->former_node_id, former->id) != 0);
+
+    if (f->phase != FLOATING_PHASE(REJECTED) && !is_lost(s, f))
+        return NULL;
+    if (has_left && !has_just_failed(f, former->id) && !floating_excludes(former)) {
+        Skep__Node seen = *former;
+
+        seen.spec = NULL; /* it has served in spite of a drain or a verdict */
+        seen.fitness = NULL;
+        if (floating_obstacle(a, s, &seen, f->address, has_routes) == NULL)
+            return former;
+    }
+    for (size_t i = 0; i < f->n_tried; i++) {
+        const Skep__Node *node = store_node(s, f->tried[i]->node_id);
+        const bool was_refused = f->tried[i]->outcome == SKEP__FLOATING_ATTEMPT__OUTCOME__REFUSED;
+
+        if ((is_lost(s, f) || (f->arrived ? !is_sound : was_refused)) && node != holder &&
+            floating_obstacle(a, s, node, f->address, has_routes) == NULL)
+            return node;
+    }
+    return NULL;
 }
 
 const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
@@ -189,19 +269,22 @@ const Skep__Node *floating_successor(const struct store *s, const char *address,
 
     if (floating_owner(s, address) != NULL) /* an announcement would cut that host off */
         return NULL;
+    if (f != NULL && f->n_tried == FLOATING_TRIED_MAX && !f->tried[0]->earlier &&
+        f->phase == FLOATING_PHASE(REJECTED))
+        return last_resort(&a, s, f, has_routes);
     EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         Skep__Node seen = *node;
 
         /* An unfit holder is better than none. */
-        if (f != NULL && node_is_down(store_node(s, f->node_id)))
+        if (f != NULL && is_lost(s, f))
             seen.fitness = NULL;
-        if ((f != NULL && strcmp(f->node_id, node->id) == 0) ||
+        if ((f != NULL && strcmp(f->node_id, node->id) == 0) || has_just_failed(f, node->id) ||
             obstacle_of(&a, &seen, address, has_routes, link_needed) != NULL)
             continue;
-        if (best == NULL || rank_of(node, address, beside) > rank_of(best, address, beside))
+        if (best == NULL || rank_of(node, f, address, beside) > rank_of(best, f, address, beside))
             best = node;
     }
-    return best;
+    return best != NULL || f == NULL ? best : last_resort(&a, s, f, has_routes);
 }
 
 /* ---- where it belongs ---- */
@@ -220,14 +303,18 @@ bool floating_is_served_by(const Skep__Node *node, const char *address)
 static void give(const struct store *s, Skep__FloatingAddress *f, const Skep__Node *next)
 {
     /* Until the address has arrived at a holder, visitors still go to the one before. */
-    bool former_stays = !f->arrived && f->former_node_id[0] != '\0';
+    bool former_stays =
+        !f->arrived && (f->former_node_id[0] != '\0' || f->phase == FLOATING_PHASE(REJECTED));
+    const Skep__FloatingAttempt *again = next != NULL ? floating_attempt(f, next->id) : NULL;
 
     f->arrived = false;
     if (!former_stays && (floating_awaits_hook(s, f) ||
                           floating_is_served_by(store_node(s, f->node_id), f->address)))
         f->former_node_id = f->node_id;
     f->node_id = next != NULL ? next->id : (char *)"";
-    f->hook_error = (char *)"";
+    /* While refused hosts take turns, nobody should wait for the hook or count on it. */
+    f->hook_error = again != NULL && !again->earlier ? again->error : (char *)"";
+    f->phase = next != NULL ? FLOATING_PHASE(WATCHED) : FLOATING_PHASE(SETTLED);
 }
 
 static void place(struct arena *a, const struct store *s, Skep__FloatingAddress *f,
@@ -235,7 +322,8 @@ static void place(struct arena *a, const struct store *s, Skep__FloatingAddress 
 {
     const Skep__Node *holder = store_node(s, f->node_id);
 
-    if (floating_obstacle(a, s, holder, f->address, has_routes) != NULL) {
+    if (f->phase == FLOATING_PHASE(REJECTED) ||
+        floating_obstacle(a, s, holder, f->address, has_routes) != NULL) {
         const Skep__Node *next = floating_successor(s, f->address, beside, has_routes);
 
         /* A holder that still runs is better than none. */

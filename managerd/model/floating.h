@@ -8,8 +8,10 @@
 #include "managerd/store/store.h"
 
 #define FLOATING_HOOK_DIR "/etc/skep/floating-hooks"
+#define FLOATING_LABEL "floating-address" /* a node's; the value "none" excludes it */
+#define FLOATING_PHASE(name) SKEP__FLOATING_ADDRESS__PHASE__##name
 
-enum { FLOATING_ADDRESSES_MAX = 2, FLOATING_OWN_ADDRESSES_MAX = 32 };
+enum { FLOATING_ADDRESSES_MAX = 2, FLOATING_OWN_ADDRESSES_MAX = 32, FLOATING_TRIED_MAX = 16 };
 
 /* Returns empty settings if the cluster has none. */
 const Skep__FloatingSettings *floating_settings(const struct store *s);
@@ -31,12 +33,17 @@ bool floating_is_on_trial(const struct store *s, const Skep__FloatingAddress *f)
 /* Tells whether a ready node is still checking the address. */
 bool floating_lacks_reports(const struct store *s, const char *address);
 
+bool floating_excludes(const Skep__Node *node);
+/* Returns the node's entry in the list of tried hosts, or NULL. */
+const Skep__FloatingAttempt *floating_attempt(const Skep__FloatingAddress *f, const char *node_id);
+/* Says what that entry says, in words that continue the node's name. Returns NULL without one. */
+const char *floating_attempt_text(const Skep__FloatingAddress *f, const char *node_id);
 /* Returns NULL if the node can hold the address now. Otherwise it returns why not, in words that
  * continue the node's name. */
 const char *floating_obstacle(struct arena *a, const struct store *s, const Skep__Node *node,
                               const char *address, bool has_routes);
 /* Returns the node that can best take the address over from its holder, or NULL. `beside` is the id
- * of a node that holds another address, or "". */
+ * of a node that holds another address, or "". A host that was tried is only a last resort. */
 const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
                                      bool has_routes);
 /* Tells whether the provider has yet to follow. Until then, former_node_id names the host to which
@@ -45,7 +52,8 @@ bool floating_awaits_hook(const struct store *s, const Skep__FloatingAddress *f)
 /* Tells whether the node, which may be NULL, runs and has the address. */
 bool floating_is_served_by(const Skep__Node *node, const char *address);
 /* Returns a record for each address of the settings, as it shall be now: an address moves only if
- * its holder has an obstacle. The caller may change the records, but not their texts. */
+ * its holder has an obstacle or is rejected. The caller may change the records, but not what they
+ * point to. */
 size_t floating_place(struct arena *a, const struct store *s, bool has_routes,
                       Skep__FloatingAddress ***ret);
 

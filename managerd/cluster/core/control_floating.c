@@ -127,12 +127,13 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
 {
     const Skep__FloatingSettings *next = cluster->spec->floating;
 
-    if (next == NULL || next->hook[0] == '\0' || cluster->n_floating == 0)
+    if (next == NULL || cluster->n_floating == 0)
         return;
     bool had_hook = floating_settings(env->core->store)->hook[0] != '\0';
-    bool same_hook = strcmp(next->hook, floating_settings(env->core->store)->hook) == 0;
+    bool same_hook =
+        next->hook[0] == '\0' || strcmp(next->hook, floating_settings(env->core->store)->hook) == 0;
 
-    if (same_hook && message_equal(&next->base, &floating_settings(env->core->store)->base) &&
+    if (message_equal(&next->base, &floating_settings(env->core->store)->base) &&
         !message_equal(&cluster->spec->base, &store_cluster(env->core->store)->spec->base))
         return;
     cluster->floating = arena_dup(env->arena, cluster->floating,
@@ -144,6 +145,9 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
             f->former_node_id = had_hook ? f->node_id : (char *)"";
         f->arrived &= same_hook;
         f->hook_error = (char *)"";
+        f->n_tried = 0;
+        if (!f->arrived && f->phase == FLOATING_PHASE(REJECTED))
+            f->phase = FLOATING_PHASE(WATCHED);
         cluster->floating[i] = f;
     }
 }

@@ -9,7 +9,8 @@
 int control_floating_check(const struct control_env *env, const Skep__ClusterSpec *spec,
                            struct control_subject *subject, struct err *e) MUST_CHECK;
 /* Takes back the arrival of the addresses if the changed cluster has a new hook, because that has
- * not succeeded yet. A repeated command or other addresses clear its error, for a new call. */
+ * not succeeded yet. A repeated command or other addresses clear its error, for a new call, and
+ * the list of tried hosts. */
 void control_floating_await_hook(const struct control_env *env, Skep__Cluster *cluster);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/backoff.h"
 #include "common/message.h"
 #include "common/model/floating_move.h"
@@ -13,10 +14,13 @@
 #include "managerd/model/routes.h"
 #include "managerd/model/visitors.h"
 #include "managerd/store/each.h"
+#include "managerd/store/levels.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
+#define OUTCOME(name) SKEP__FLOATING_ATTEMPT__OUTCOME__##name
 
-enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000, TRIAL_LOOK_MS = 1000 };
+enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000, POLL_MS = 1000 };
+enum { MINUTE_MS = 60 * 1000, PROOF_REQUESTS = 20 };
 enum { HOLDERS_MAX = 2 * FLOATING_ADDRESSES_MAX }; /* present and former ones */
 
 /* Holds what only this leader knows of an address. The next leader therefore calls the hook again,
@@ -25,7 +29,7 @@ struct memo {
     char call[CALL_KEY_BYTES]; /* identifies the hook's last call */
     bool ended;
     char error[ERR_MESSAGE_BYTES_MAX];
-    uint32_t failures;
+    uint32_t failures, refusals; /* in a row */
     uint64_t retry_ms;
     /* A provider may carry a call out after its end, and so undo the next. These say until when
      * that is expected of the last call, and of the last one for another holder. */
@@ -34,9 +38,11 @@ struct memo {
     uint64_t finish_ms;
     uint64_t reports_ms; /* a new address waits at most until then for the hosts' reports */
     uint64_t trial_ms;   /* when its trial ends; 0: none runs */
+    uint64_t arrived_ms; /* the holder's requests count from then on */
 };
 
 struct floating {
+    const struct traffic *traffic;
     bool due, routes_known, has_routes;
     uint64_t wake_ms;
     struct memo memos[FLOATING_ADDRESSES_MAX]; /* in the order of the records */
@@ -71,10 +77,8 @@ static uint32_t count_rivals(const struct store *s, const Skep__FloatingAddress 
 {
     uint32_t count = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o))
-        count += strcmp(object_id(o), record->node_id) != 0 &&
-                 floating_is_on((const Skep__Node *)o, record->address);
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE)
+        count += strcmp(node->id, record->node_id) != 0 && floating_is_on(node, record->address);
     return count;
 }
 
@@ -193,7 +197,8 @@ uint64_t floating_next_call(struct floating *f, const struct core_env *env, stru
     if (!is_last_call(next, s, record)) {
         name_call(s, record, next->call);
         next->ended = false;
-        next->failures = 0;
+        if (record->hook_error[0] == '\0') /* refused hosts take turns at the slow pace */
+            next->failures = 0;
         next->repeat_until_ms = next->unsettled_ms;
     }
     f->calling = next;
@@ -218,13 +223,14 @@ bool floating_call_is_superseded(const struct floating *f, const struct store *s
     return true;
 }
 
-void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)
+void floating_end_call(struct floating *f, const char *error, bool refused, uint64_t now_ms)
 {
     struct memo *m = TAKE_PTR(f->calling);
 
     if (m == NULL) /* the call belongs to an earlier leadership */
         return;
     m->ended = true;
+    m->refusals = refused ? m->refusals + 1 : 0;
     (void)snprintf(m->error, sizeof(m->error), "%s", error);
     m->unsettled_ms = now_ms + FLOATING_CALL_MS;
     m->retry_ms = now_ms < m->repeat_until_ms ? now_ms + FLOATING_RETRY_MS_MAX : CORE_NEVER;
@@ -232,6 +238,139 @@ void floating_end_call(struct floating *f, const char *error, uint64_t now_ms)
         m->retry_ms =
             now_ms + backoff_ms(m->failures++, FLOATING_RETRY_MS_FIRST, FLOATING_RETRY_MS_MAX);
     f->due = true;
+}
+
+/* ---- the result of a move ---- */
+
+enum step { STAY, REJECT, FORGET_REFUSAL, SETTLE, CLOSE };
+
+struct facts {
+    Skep__FloatingAttempt *failure; /* of the holder; NULL: none shows now */
+    bool holder_is_sound;
+    uint64_t age_ms; /* of the arrival */
+    struct recent_count after;
+};
+
+static Skep__FloatingBaseline *baseline_of(struct arena *a, const struct core_env *env,
+                                           const struct recent *r, const Skep__FloatingAddress *old)
+{
+    const uint64_t from_ms = env->now_ms - MIN(env->now_ms, (uint64_t)MINUTE_MS);
+    const uint32_t ppm = recent_baseline_ppm(r, env->now_ms);
+    Skep__FloatingBaseline *b = MESSAGE_NEW(a, floating_baseline);
+
+    b->node_id = old->node_id;
+    /* Without counts, as on a new leader, this assumes a site that fails a fifth of them. */
+    b->requests = MAX(recent_since(r, from_ms).requests, (uint64_t)PROOF_REQUESTS);
+    b->failed = ppm > PPM / 2 ? b->requests : b->requests * ppm / PPM; /* an outage is complete */
+    /* The counts do not tell the families apart, and a site may have no visitors by IPv6. */
+    for (size_t i = 0; i < RECENT_SLOTS && strchr(old->address, ':') == NULL; i++)
+        b->reports += r->slots[i].reported_ms > from_ms;
+    return b;
+}
+
+static void compare(struct facts *x, struct arena *a, const struct traffic *traffic,
+                    const Skep__FloatingAddress *r, uint64_t now_ms)
+{
+    const struct recent *holder = traffic_of_host(traffic, r->node_id);
+    const struct recent_count before = { r->before->requests, r->before->failed };
+    /* Visitors who still reach the former holder are not missing. */
+    const uint64_t last_ms = traffic_of_host(traffic, r->before->node_id)->slots[0].reported_ms;
+    const uint64_t silent_ms = MIN(x->age_ms, now_ms - last_ms);
+    const uint64_t missing = r->before->reports * MIN(silent_ms, (uint64_t)MINUTE_MS) / MINUTE_MS;
+    const bool is_silent = recent_since(holder, now_ms - x->age_ms).requests == 0;
+    const bool has_ended = !is_silent && holder->slots[0].failed + holder->slots[0].doubtful == 0;
+
+    /* Only the later half counts, which the move itself no longer disturbs. */
+    x->after = recent_since(holder, now_ms - MIN(x->age_ms / 2, (uint64_t)MINUTE_MS));
+    if (has_ended ||
+        !recent_is_worse(before, is_silent ? (struct recent_count){ missing, missing } : x->after))
+        return;
+    x->failure = MESSAGE_NEW(a, floating_attempt);
+    x->failure->outcome = is_silent ? OUTCOME(SILENT) : OUTCOME(FAILED);
+}
+
+static enum step choose(const Skep__FloatingAddress *r, const struct facts *x)
+{
+    const Skep__FloatingAttempt *own = floating_attempt(r, r->node_id);
+
+    if (x->failure != NULL)
+        return REJECT;
+    if (!r->arrived)
+        return STAY;
+    if (own != NULL && own->outcome == OUTCOME(REFUSED))
+        return FORGET_REFUSAL;
+    /* A drained or unfit holder that has the address back must not pass it to the same hosts. */
+    if (r->phase == FLOATING_PHASE(SETTLED))
+        return x->holder_is_sound ? CLOSE : STAY;
+    if (r->before == NULL || x->after.requests - x->after.failed >= PROOF_REQUESTS)
+        return SETTLE;
+    if (r->phase == FLOATING_PHASE(WATCHED))
+        return x->age_ms >= FLOATING_WATCH_MS ? SETTLE : STAY;
+    return x->after.requests > 0 && x->after.failed == 0 ? SETTLE : STAY;
+}
+
+/* Each step takes the holder off the list. If it has failed during this move and works now, the
+ * cause lay elsewhere, so the hosts that have failed alike go too. */
+static void apply(struct arena *a, Skep__FloatingAddress *r, enum step step, const struct facts *x)
+{
+    const Skep__FloatingAddress old = *r;
+    const Skep__FloatingAttempt *own = floating_attempt(r, r->node_id);
+    const bool clears = step != REJECT && own != NULL && !own->earlier;
+
+    r->n_tried = 0;
+    r->tried = NULL;
+    for (size_t i = step == REJECT && own == NULL && old.n_tried == FLOATING_TRIED_MAX;
+         i < old.n_tried; i++) {
+        Skep__FloatingAttempt *e = arena_dup(a, old.tried[i], sizeof(*e));
+        const bool is_alike = (e->outcome == OUTCOME(REFUSED)) == (step == FORGET_REFUSAL);
+
+        e->earlier |= step == CLOSE;
+        if (old.tried[i] != own && !(clears && is_alike && !e->earlier))
+            LIST_ADD(a, r->n_tried, r->tried, e);
+    }
+    if (step == REJECT) {
+        x->failure->node_id = r->node_id;
+        LIST_ADD(a, r->n_tried, r->tried, x->failure);
+        r->phase = FLOATING_PHASE(REJECTED);
+    } else if (step == FORGET_REFUSAL) {
+        r->phase = FLOATING_PHASE(WATCHED);
+    } else {
+        r->phase = FLOATING_PHASE(SETTLED);
+        r->before = NULL;
+    }
+    ASSERT((r->phase == FLOATING_PHASE(REJECTED)) == (floating_attempt(r, r->node_id) != NULL));
+    ASSERT(r->phase == FLOATING_PHASE(REJECTED) || r->arrived);
+}
+
+static void judge_move(struct floating *f, struct memo *m, struct arena *a,
+                       const struct core_env *env, Skep__FloatingAddress *r)
+{
+    const struct store *s = env->store;
+    const Skep__FloatingAddress *old = floating_find(s, r->address);
+    const bool moves = old != NULL && strcmp(old->node_id, r->node_id) != 0;
+    const Skep__Node *holder = store_node(s, r->node_id);
+    struct facts x = { .holder_is_sound =
+                           floating_obstacle(a, s, holder, r->address, f->has_routes) == NULL };
+
+    if (holder == NULL)
+        r->before = NULL; /* it would be outdated */
+    else if (moves && old->arrived && r->before == NULL && f->has_routes)
+        r->before = baseline_of(a, env, traffic_of_host(f->traffic, old->node_id), old);
+    /* Until a silent host is down, every proxy may send requests to its tasks. */
+    if (moves || old == NULL || !old->arrived || m->arrived_ms == 0 ||
+        (r->before != NULL && node_is_disconnected(store_node(s, r->before->node_id))))
+        m->arrived_ms = env->now_ms;
+    x.age_ms = r->arrived ? env->now_ms - m->arrived_ms : 0;
+    if (!r->arrived && m->refusals >= FLOATING_REFUSALS) {
+        x.failure = MESSAGE_NEW(a, floating_attempt);
+        x.failure->error = r->hook_error;
+    } else if (r->before != NULL && x.age_ms >= FLOATING_LOOK_MS) {
+        compare(&x, a, f->traffic, r, env->now_ms);
+    }
+    const enum step step = choose(r, &x);
+
+    if (step != STAY)
+        apply(a, r, step, &x);
 }
 
 /* ---- the core ---- */
@@ -292,8 +431,10 @@ static void note_arrival(struct memo *m, const struct store *s, Skep__FloatingAd
         routed = m->error[0] == '\0';
     }
     /* An address that returns to the host of the last call gets a call of its own. */
-    if (!is_last_call(m, s, record))
+    if (!is_last_call(m, s, record)) {
         m->call[0] = '\0';
+        m->refusals = 0;
+    }
     record->arrived |= routed && floating_is_on(store_node(s, record->node_id), record->address);
 }
 
@@ -346,11 +487,12 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         bool on_trial = awaits_trial(&f->memos[i], env, cluster.floating[i]);
 
         note_arrival(&f->memos[i], env->store, cluster.floating[i]);
-        if (on_trial) {
-            cluster.floating[i]->arrived = false;
-            f->wake_ms =
-                MIN(f->wake_ms, env->now_ms + TRIAL_LOOK_MS); /* heartbeats are no events */
-        }
+        cluster.floating[i]->arrived &= !on_trial;
+        if (level_of_cluster(env->store) >= LEVEL_8)
+            judge_move(f, &f->memos[i], &a, env, cluster.floating[i]);
+        if (on_trial ||
+            cluster.floating[i]->before != NULL) /* heartbeats and counts are no events */
+            f->wake_ms = MIN(f->wake_ms, env->now_ms + POLL_MS);
         uint64_t finish_ms = time_former(&f->memos[i], cluster.floating[i], env->now_ms);
 
         f->wake_ms = MIN(f->wake_ms, reports_ms < finish_ms ? reports_ms : finish_ms);
@@ -386,6 +528,7 @@ static void retry_cleared(struct floating *f, const Skep__Cluster *before,
             after->floating[i]->hook_error[0] == '\0') {
             f->memos[i].ended = false;
             f->memos[i].retry_ms = 0;
+            f->memos[i].refusals = 0;
         }
     }
 }
@@ -417,7 +560,9 @@ static void core_on_result(void *core, int rc)
 
 static void core_stop(void *core)
 {
-    *(struct floating *)core = (struct floating){ .due = true };
+    struct floating *f = core;
+
+    *f = (struct floating){ .due = true, .traffic = f->traffic };
 }
 
 static void core_start(void *core, const struct core_env *env)
@@ -444,6 +589,11 @@ const struct core_ops floating_ops = {
 struct floating *floating_new(void)
 {
     return xcalloc(1, sizeof(struct floating));
+}
+
+void floating_use_traffic(struct floating *f, const struct traffic *traffic)
+{
+    f->traffic = traffic;
 }
 
 void floating_free(struct floating *f)

@@ -4,18 +4,24 @@
 #define SKEP_MANAGERD_ENTRANCE_CORE_FLOATING_H
 
 #include "common/arena.h"
+#include "managerd/https/core/traffic/traffic.h"
 #include "managerd/model/core.h"
 
 enum {
     FLOATING_FINISH_MS = 30 * 1000, /* for the former holder's connections after a planned move */
     FLOATING_RETRY_MS_FIRST = 1000, /* after the hook has failed */
     FLOATING_RETRY_MS_MAX = 30 * 1000,
+    FLOATING_REFUSALS = 3,          /* in a row, before the next host is tried */
+    FLOATING_LOOK_MS = 10 * 1000,   /* from the arrival to the first comparison of requests */
+    FLOATING_WATCH_MS = 120 * 1000, /* to the last one, if the site is quiet */
 };
 
 struct floating;
 extern const struct core_ops floating_ops;
 struct floating *floating_new(void);
 void floating_free(struct floating *f);
+/* Lends the leader's counts of requests, by which a move is judged. */
+void floating_use_traffic(struct floating *f, const struct traffic *traffic);
 
 /* ---- agents ---- */
 
@@ -36,7 +42,8 @@ uint64_t floating_next_call(struct floating *f, const struct core_env *env, stru
                             struct floating_call *ret);
 /* Tells whether the holder, the address or the hook has changed since that call began. */
 bool floating_call_is_superseded(const struct floating *f, const struct store *s);
-/* Takes the result of that call; `error` is "" after a success. The core must then run. */
-void floating_end_call(struct floating *f, const char *error, uint64_t now_ms);
+/* Takes the result of that call; `error` is "" after a success. `refused` is false for a failure
+ * that says nothing about the host, such as a timeout. The core must then run. */
+void floating_end_call(struct floating *f, const char *error, bool refused, uint64_t now_ms);
 
 #endif

@@ -86,8 +86,10 @@ static void add_floating(struct loss *l)
             continue;
         }
         entrance->next_hostname = arena_strdup(l->arena, next->hostname);
-        /* A holder that is not ready keeps the address only because no other host can take it. */
-        if (!node_is_ready(store_node(s, next->node_id)))
+        /* A holder that is not ready keeps the address only because no other host can take it. Nor
+         * is a host counted on that has failed with this address. */
+        if (!node_is_ready(store_node(s, next->node_id)) ||
+            floating_attempt(next, next->node_id) != NULL)
             entrance->fate = FATE(STRANDED);
         else if (!awaits_hook && now != NULL && strcmp(now->node_id, next->node_id) == 0)
             entrance->fate = FATE(STAYS);

@@ -274,6 +274,8 @@ void mix_floating_tick(struct life *l);
 void mix_floating_event(struct life *l, const struct store_event *ev);
 /* Lets time pass, and checks E1. Only at rest is the former holder's time over. */
 void mix_floating_check(struct life *l, bool at_rest);
+/* Moves the address among hosts with defects. It leaves a host away, so it ends the seed. */
+void mix_floating_try(struct life *l);
 
 void mix_mirror_begin(struct life *l, uint64_t seed);
 /* Draws whether a service asks for a mirror. */

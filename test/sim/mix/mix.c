@@ -253,6 +253,7 @@ static struct mix_result run(uint64_t seed, enum focus focus, FILE *trace)
         mix_what_if(l, life_node(l, seed / 2 % DISKS_HOSTS)->id);
     finish(l);
     mix_pass_weeks(l);
+    mix_floating_try(l);
     l->result.store_hash = store_hash(l->world.store);
     disks_detach(l->disks);
     sim_ca_deinit(&l->ca);

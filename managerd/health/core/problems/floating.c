@@ -6,11 +6,13 @@
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/visitors.h"
+#include "managerd/store/each.h"
 
 #define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
 #define OWNER_ADVICE                                                                               \
     "Remove it from that host's configuration, or choose another address. "                        \
     "Only with --floating-hook and upgraded agents may hosts have it beside their own"
+#define RETRY_ADVICE "After a repair, run 'ctl cluster update --floating-address %s' to try again"
 #define SECOND " The second address: "
 
 enum { REASONS_MAX = 3 };
@@ -62,6 +64,7 @@ static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool 
         const char *why =
             floating_obstacle(s->arena, s->store, (const Skep__Node *)o, f->address, has_routes);
 
+        why = why != NULL ? why : floating_attempt_text(f, object_id(o));
         if (why == NULL || strcmp(object_id(o), f->node_id) == 0)
             continue;
         const char *names = names_like(s, o, f, has_routes);
@@ -69,17 +72,16 @@ static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool 
         if (names != NULL)
             text = arena_printf(s->arena, "%s%s%s %s", text, count++ > 0 ? "; " : ": ", names, why);
     }
-    return text;
+    return f->n_tried > 0 ? arena_printf(s->arena, "%s. " RETRY_ADVICE, text, f->address) : text;
 }
 
 /* Tells whether a host that takes visitors was left out for a reason of this address. The reasons
  * of other hosts are problems of their own, or an operator's wish. */
 static bool has_unfit_host(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
 {
-    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s->store, o)) {
-        if (strcmp(object_id(o), f->node_id) != 0 &&
-            visitors_obstacle((const Skep__Node *)o, has_routes) == NULL)
+    EACH_OBJECT (Skep__Node, node, s->store, SKEP__KIND__KIND_NODE) {
+        if (strcmp(node->id, f->node_id) != 0 && !floating_excludes(node) &&
+            visitors_obstacle(node, has_routes) == NULL)
             return true;
     }
     return false;
@@ -108,19 +110,19 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
     const Skep__FloatingAddress *stored = floating_find(s->store, f->address);
     bool is_checked = false;
 
-    for (const ProtobufCMessage *o = store_first(s->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s->store, o))
-        is_checked |= floating_status((const Skep__Node *)o, f->address) != NULL;
+    EACH_OBJECT (Skep__Node, other, s->store, SKEP__KIND__KIND_NODE)
+        is_checked |= floating_status(other, f->address) != NULL;
     if (node == NULL && floating_lacks_reports(s->store, f->address)) /* a probe takes a second */
         is_checked = false;
     if (node == NULL && floating_is_served_by(store_node(s->store, f->former_node_id), f->address))
         node = store_node(s->store, f->former_node_id);
     const Skep__FloatingStatus *status = floating_status(node, f->address);
+    const bool is_unwanted =
+        node_is_drained(node) || floating_excludes(node) || f->phase == FLOATING_PHASE(REJECTED);
 
-    if (node_is_ready(node) && node_is_drained(node) && status != NULL &&
-        status->error[0] == '\0' && visitors_fault(node, has_routes) == NULL &&
-        !is_misrouted(s, f, has_routes))
-        p->severity = SKEP__PROBLEM__SEVERITY__WARNING; /* it still serves */
+    if (node_is_ready(node) && is_unwanted && status != NULL && status->error[0] == '\0' &&
+        visitors_fault(node, has_routes) == NULL && !is_misrouted(s, f, has_routes))
+        p->severity = SKEP__PROBLEM__SEVERITY__WARNING; /* it may well serve */
     else if (stored == NULL ||
              (!is_checked &&
               s->now_ns - store_cluster(s->store)->meta->updated_at < FIRST_REPORTS_NS))
@@ -134,6 +136,7 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
 {
     const char *summary = arena_printf(s->arena, "may lose the visitors of %s", f->address);
     const Skep__Node *owner = floating_owner(s->store, f->address);
+    const Skep__Node *next = floating_successor(s->store, f->address, "", has_routes);
     const Skep__Problem *p = NULL;
 
     if (owner != NULL)
@@ -151,7 +154,7 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
             floating_is_on_trial(s->store, f)
                 ? "The DNS records stay with the hosts until it answers the other hosts. "
                 : "");
-    else if (floating_successor(s->store, f->address, "", has_routes) == NULL &&
+    else if ((next == NULL || floating_attempt(f, next->id) != NULL) &&
              has_unfit_host(s, f, has_routes))
         p = scan_report(s, PROBLEM_FLOATING_AT_RISK, summary,
                         "No host could take the floating address over from %s%s", f->hostname,
@@ -201,6 +204,8 @@ void find_in_floating(struct scan *s, const void *object)
         const char *why = floating_obstacle(s->arena, s->store, store_node(s->store, f->node_id),
                                             f->address, has_routes);
 
+        if (why == NULL && f->arrived && f->phase == FLOATING_PHASE(REJECTED))
+            why = floating_attempt_text(f, f->node_id);
         if (why != NULL) {
             find_unserved(s, f, why, has_routes);
         } else {

@@ -53,6 +53,7 @@ static void on_cluster(struct sources *s, const Skep__Cluster *before, const Ske
         e->what->summary = from->node_id[0] == '\0'
                                ? WORDS(s, "went to %s", to->hostname)
                                : WORDS(s, "moved from %s to %s", from->hostname, to->hostname);
+        why = why != NULL ? why : floating_attempt_text(to, from->node_id);
         if (why != NULL && !s->replays)
             e->what->detail = WORDS(s, "The reason then: %s %s.", from->hostname, why);
         source_put(s, e);

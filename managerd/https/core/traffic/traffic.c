@@ -23,6 +23,7 @@ enum {
 struct reporter {
     struct id node_id;
     uint64_t report_id;
+    struct recent recent;
 };
 
 static struct id copy_id(const char *text)
@@ -116,6 +117,14 @@ const struct route_traffic *traffic_of_route(const struct traffic *t, const char
     const struct counted_route *r = find_route(find(&t->services, service_id), route);
 
     return r != NULL ? r->traffic : NULL;
+}
+
+const struct recent *traffic_of_host(const struct traffic *t, const char *node_id)
+{
+    static const struct recent none;
+    const struct reporter *r = t != NULL ? find(&t->reporters, node_id) : NULL;
+
+    return r != NULL ? &r->recent : &none;
 }
 
 void traffic_deinit(struct traffic *t)
@@ -289,6 +298,19 @@ static bool is_repeated(struct traffic *t, const char *node_id, uint64_t report_
     return repeated;
 }
 
+static void count_for_host(struct reporter *r, struct traffic_counts c, uint64_t span_ms,
+                           uint64_t now_ms)
+{
+    static const int of_tasks[] = { PROXY_REASON(NONE), PROXY_REASON(NO_TASK),
+                                    PROXY_REASON(TASK_CLOSED), PROXY_REASON(TASK_TIMEOUT) };
+
+    for (size_t i = 0; i < ARRAY_LEN(of_tasks); i++) {
+        c.served += c.failures[of_tasks[i]];
+        c.failures[of_tasks[i]] = 0;
+    }
+    recent_add(&r->recent, &c, span_ms, now_ms);
+}
+
 static bool is_judged(const struct store *s, const char *service_id)
 {
     const Skep__Service *service = store_service(s, service_id);
@@ -323,6 +345,7 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
         traffic_counts_add(&r->traffic->total, &c);
         traffic_history_add(&r->traffic->history, &c, m->age_ms, now_ms);
         recent_add(&r->traffic->recent, &c, m->age_ms, now_ms);
+        count_for_host(find(&t->reporters, node_id), c, m->age_ms, now_ms);
         watch_add(&r->traffic->watch, &o, now_ms);
         o.failures[OUTCOME_UNANSWERED] = 0; /* one host may get all the long polls */
         watch_host(r->traffic, node_id, &o, now_ms);

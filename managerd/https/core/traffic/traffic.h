@@ -60,6 +60,9 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
 /* Lets time pass. Call it before reading the watches. */
 void traffic_advance(struct traffic *t, uint64_t now_ms);
 
+/* Returns the requests of all routes through the host's proxy. Failures that another host's proxy
+ * would have met too count as served. */
+const struct recent *traffic_of_host(const struct traffic *t, const char *node_id);
 /* These return NULL while nothing is known. */
 const struct service_traffic *traffic_of_service(const struct traffic *t, const char *service_id);
 const struct route_traffic *traffic_of_route(const struct traffic *t, const char *service_id,

@@ -71,7 +71,7 @@ static bool calls(void)
 
 static void end_call(const char *error)
 {
-    floating_end_call(core, error, w.now_ms);
+    floating_end_call(core, error, error[0] != '\0', w.now_ms);
     world_wake_cores(&w);
 }
 
