@@ -4,52 +4,52 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <string.h>
 
-#include "agentd/https/proxy/pulse.h"
 #include "agentd/https/routes.h"
 #include "agentd/images/space/images.h"
 #include "agentd/session/link/link.h"
 #include "agentd/tasks/tasks.h"
 #include "common/log.h"
-
-enum { DISK, ENGINE, PROXY, KINDS };
-
-static const struct {
-    Skep__HostCheck__Kind kind;
-    const char *name, *advice;
-} kinds[KINDS] = {
-    { SKEP__HOST_CHECK__KIND__DISK, "disk",
-      "Look at 'df', 'df -i' and 'dmesg' on that host, then free space or repair the disk" },
-    { SKEP__HOST_CHECK__KIND__ENGINE, "engine",
-      "Run 'systemctl restart containerd docker' on that host, or reboot it" },
-    { SKEP__HOST_CHECK__KIND__PROXY, "proxy",
-      "Read 'journalctl -u skep-proxy' on that host, and run 'systemctl restart skep-proxy'" },
-};
+#include "common/model/node.h"
 
 struct checks {
     struct loop_timer timer;
     struct engine_check engine;
     struct disk_check disk;
-    const char *faults[KINDS]; /* as engine_check_tick() returns them */
+    Skep__Symptom__Cause causes[CHECK_KINDS];
 };
 
-static bool fails(const char *fault)
+static bool fails(Skep__Symptom__Cause cause)
 {
-    return fault != NULL && fault[0] != '\0';
+    return cause != SYMPTOM(UNKNOWN) && cause != SYMPTOM(NONE);
 }
 
-static void take(struct agent *ag, size_t which, const char *fault)
+static Skep__HostCheck *result_of(struct arena *a, Skep__HostCheck__Kind kind,
+                                  Skep__Symptom__Cause cause)
 {
-    bool failed = fails(ag->checks->faults[which]);
+    Skep__HostCheck *check = MESSAGE_NEW(a, host_check);
 
-    ag->checks->faults[which] = fault;
-    if (fails(fault) == failed)
+    check->kind = kind;
+    if (fails(cause)) {
+        check->result = CHECK_RESULT(FAILS);
+        check_describe(a, check, cause, "", "");
+    }
+    return check;
+}
+
+static void take(struct agent *ag, Skep__HostCheck__Kind kind, Skep__Symptom__Cause cause)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    bool failed = fails(ag->checks->causes[kind]);
+
+    ag->checks->causes[kind] = cause;
+    if (fails(cause) == failed)
         return;
     if (failed)
-        log_info("host.recovered", "check=%s", kinds[which].name);
+        log_info("host.recovered", "check=%s", check_kind(kind)->name);
     else
-        log_warn("host.fault", "check=%s error=\"%s\"", kinds[which].name, fault);
+        log_warn("host.fault", "check=%s error=\"%s\"", check_kind(kind)->name,
+                 result_of(&a, kind, cause)->detail);
     link_describe(ag->link);
 }
 
@@ -84,31 +84,19 @@ static void tick(void *ctx, uint64_t now_ms)
 
     loop_timer_set(ag->loop, &c->timer, now_ms + CHECKS_TICK_MS, tick, ag);
     disk_check_tick(&c->disk, ag->loop, ag->ids->member ? images_engine_folder(ag->images) : "");
-    take(ag, DISK, c->disk.fault);
-    take(ag, ENGINE, engine_check_tick(&c->engine, ag->o.engine_socket));
-    take(ag, PROXY, routes_check_tick(ag->routes));
+    take(ag, HOST_CHECK(DISK), c->disk.fault);
+    take(ag, HOST_CHECK(ENGINE), engine_check_tick(&c->engine, ag->o.engine_socket));
+    take(ag, HOST_CHECK(PROXY), routes_check_tick(ag->routes));
     find_vanished(ag, c->engine.docker.silent_ticks + c->engine.containerd.silent_ticks > 0,
                   now_ms);
 }
 
 static void fill_heartbeat(struct agent *ag, struct arena *a, Skep__NodeHealth *health)
 {
-    for (size_t i = 0; i < KINDS; i++) {
-        if (ag->checks->faults[i] == NULL)
-            continue;
-        Skep__HostCheck *check = MESSAGE_NEW(a, host_check);
-
-        check->kind = kinds[i].kind;
-        if (fails(ag->checks->faults[i])) {
-            check->result = SKEP__HOST_CHECK__RESULT__FAILS;
-            check->detail = (char *)ag->checks->faults[i];
-            check->by_load = strcmp(check->detail, PULSE_FULL) == 0;
-            check->advice =
-                (char *)(check->by_load ? "'ss -t' on that host lists its clients; block those "
-                                          "that abuse it, or spread the visitors over more hosts"
-                                        : kinds[i].advice);
-        }
-        LIST_ADD(a, health->n_checks, health->checks, check);
+    for (Skep__HostCheck__Kind kind = 0; kind < (Skep__HostCheck__Kind)CHECK_KINDS; kind++) {
+        if (ag->checks->causes[kind] != SYMPTOM(UNKNOWN))
+            LIST_ADD(a, health->n_checks, health->checks,
+                     result_of(a, kind, ag->checks->causes[kind]));
     }
 }
 

@@ -47,15 +47,15 @@ static void write_free(void *ctx)
 }
 
 /* Other errors, such as a lack of descriptors, say nothing about the disk. */
-static const char *fault_of(int error)
+static Skep__Symptom__Cause fault_of(int error)
 {
     if (error == EROFS)
-        return "the data disk is read-only";
+        return SYMPTOM(DISK_READ_ONLY);
     if (error == ENOSPC || error == EDQUOT)
-        return "the data disk has no space or no inodes left";
+        return SYMPTOM(DISK_FULL);
     if (error == EIO || error == EUCLEAN)
-        return "the data disk reports I/O errors";
-    return error == 0 ? "" : NULL;
+        return SYMPTOM(DISK_ERRORS);
+    return error == 0 ? SYMPTOM(NONE) : SYMPTOM(UNKNOWN);
 }
 
 static void on_written(void *ctx)
@@ -83,7 +83,7 @@ static void watch_progress(struct disk_check *c, uint64_t now_ms)
     /* Without counters, as on ZFS, a slow disk looks like one that hangs, and so gets more time. */
     if ((counted && c->hang.both_ms >= STANDSTILL_MS) ||
         c->hang.verdict == SKEP__MIRROR_STATUS__PROGRESS__HANGS)
-        c->fault = "the data disk completes no write";
+        c->fault = SYMPTOM(DISK_HANGS);
 }
 
 void disk_check_tick(struct disk_check *c, struct loop *loop, const char *folder)

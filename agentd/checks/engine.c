@@ -52,7 +52,7 @@ static bool hangs(const struct daemon_line *l)
     return l->silent_ticks >= (l->answered ? HANG_TICKS : START_TICKS);
 }
 
-const char *engine_check_tick(struct engine_check *c, const char *engine_socket)
+Skep__Symptom__Cause engine_check_tick(struct engine_check *c, const char *engine_socket)
 {
     /* After a failure to send, the next tick finds the connection closed. */
     if (hear(&c->docker) || dial(&c->docker, engine_socket))
@@ -60,8 +60,8 @@ const char *engine_check_tick(struct engine_check *c, const char *engine_socket)
     if (hear(&c->containerd) || dial_containerd(&c->containerd, engine_socket))
         (void)fd_send_all(c->containerd.fd, settings, sizeof(settings));
     if (hangs(&c->docker))
-        return "the Docker engine does not answer";
+        return SYMPTOM(DOCKER_SILENT);
     if (!c->docker.answered)
-        return NULL;
-    return hangs(&c->containerd) ? "containerd does not answer" : "";
+        return SYMPTOM(UNKNOWN);
+    return hangs(&c->containerd) ? SYMPTOM(CONTAINERD_SILENT) : SYMPTOM(NONE);
 }

@@ -6,6 +6,7 @@
 
 #include "agentd/mirrors/core/hang.h"
 #include "common/loop.h"
+#include "common/model/host_check.h"
 
 enum { CHECKS_TICK_MS = 2000 };
 
@@ -18,16 +19,14 @@ struct daemon_line {
 struct engine_check {
     struct daemon_line docker, containerd;
 };
-/* Returns NULL without a result, "" if the test passes, and else a constant text that says why not.
- */
-const char *engine_check_tick(struct engine_check *c, const char *engine_socket);
+Skep__Symptom__Cause engine_check_tick(struct engine_check *c, const char *engine_socket);
 
 /* disk.c */
 struct disk_check {
     struct test_write *write; /* under way */
     struct hang_watch hang;
     bool rests, failed_once;
-    const char *fault; /* as engine_check_tick() returns it */
+    Skep__Symptom__Cause fault;
 };
 void disk_check_tick(struct disk_check *c, struct loop *loop, const char *folder);
 void disk_check_deinit(struct disk_check *c);

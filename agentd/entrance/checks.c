@@ -8,7 +8,7 @@
 #include "agentd/entrance/probe.h"
 #include "agentd/networks/linux/dial.h"
 #include "common/clock.h"
-#include "common/model/floating_move.h"
+#include "common/model/host_check.h"
 
 enum {
     HTTP_PORT = 80,
@@ -34,7 +34,8 @@ struct target {
     struct trial trial;
     uint64_t round; /* the last that wanted it; 0: the place is free */
     bool asked;
-    bool meant; /* the port has closed at all neighbours, and has answered at none since */
+    bool closed_on_purpose; /* the port has closed at all neighbours, and has answered at none since
+                             */
     unsigned first_answers;
     struct gateway asked_at;  /* by ARP or NDP */
     int fds[PATIENCE_ROUNDS]; /* -1 = none */
@@ -56,6 +57,12 @@ struct entrance_checks {
 
 /* ---- what to test ---- */
 
+static bool aim_equal(const struct aim *a, const struct aim *b)
+{
+    return a->way == b->way && a->port == b->port && strcmp(a->node.s, b->node.s) == 0 &&
+           ip_equal(&a->address, &b->address);
+}
+
 /* A target that is no longer wanted keeps its place until another needs that. So a port that has
  * passed still counts if its host returns from a reboot with a firewall. */
 static void want(struct entrance_checks *c, struct aim aim)
@@ -66,8 +73,7 @@ static void want(struct entrance_checks *c, struct aim aim)
         if ((t->round == 0 || t->round + 1 < c->round) &&
             (unused == NULL || t->round < unused->round))
             unused = t;
-        if (t->round != 0 && t->aim.way == aim.way && t->aim.port == aim.port &&
-            strcmp(t->aim.node.s, aim.node.s) == 0 && ip_equal(&t->aim.address, &aim.address)) {
+        if (t->round != 0 && aim_equal(&t->aim, &aim)) {
             if (t->round != c->round)
                 c->wanted[c->wanted_count++] = t;
             t->aim = aim;
@@ -182,7 +188,7 @@ static bool judge_port(struct entrance_checks *c, struct target *t)
     bool good = result == (way == PROXY ? 0 : ECONNREFUSED);
 
     for (struct target *x = c->targets; good && x < c->targets + TARGETS_MAX; x++)
-        x->meant &= x->aim.port != t->aim.port;
+        x->closed_on_purpose &= x->aim.port != t->aim.port;
     if (way != OVERLAY && !t->trial.has_passed) {
         t->first_answers = good ? t->first_answers + 1 : 0;
         if (good && t->first_answers < FIRST_ANSWERS)
@@ -193,11 +199,17 @@ static bool judge_port(struct entrance_checks *c, struct target *t)
     return trial_judge(&t->trial, good);
 }
 
+/* Tells whether the target is a present entrance of the node, and has answered before. */
+static bool has_admitted(const struct entrance_checks *c, const struct target *t, struct id node)
+{
+    return t->round == c->round && t->trial.has_passed && t->aim.way != OVERLAY &&
+           strcmp(t->aim.node.s, node.s) == 0;
+}
+
 static bool host_admits(const struct entrance_checks *c, struct id node)
 {
     for (const struct target *x = c->targets; x < c->targets + TARGETS_MAX; x++)
-        if (x->round == c->round && x->trial.has_passed && x->trial.score == 0 &&
-            x->aim.way != OVERLAY && strcmp(x->aim.node.s, node.s) == 0)
+        if (has_admitted(c, x, node) && x->trial.score == 0)
             return true;
     return false;
 }
@@ -229,7 +241,8 @@ static void on_round(void *ctx, uint64_t loop_ms)
         if (t->round == c->round) {
             if (t->asked)
                 changed |= t->aim.port != 0 ? judge_port(c, t) : judge_link(c, t);
-            t->meant |= t->aim.port != 0 && t->trial.fails && is_closed_everywhere(c, t);
+            t->closed_on_purpose |=
+                t->aim.port != 0 && t->trial.fails && is_closed_everywhere(c, t);
             t->asked = trial_is_due(&t->trial) && ask(c, t);
             goes_on = true;
         } else if (t->round != 0) {
@@ -260,43 +273,36 @@ static void describe(const struct entrance_checks *c, const struct target *t, st
                      Skep__HostCheck *check)
 {
     const bool v6 = t->aim.address.family == IP_V6;
-    char address[IP_CHARS + 1];
+    char text[IP_CHARS + 1];
+    const char *address = ip_format(&t->asked_at.address, text), *option = v6 ? "-6 " : "";
+    const char *port = arena_printf(a, "%u", t->aim.port);
 
-    (void)ip_format(&t->asked_at.address, address);
-    if (t->aim.way == GATEWAY) {
-        check->detail = t->asked_at.device == 0
-                            ? arena_printf(a, "there is no default route%s", v6 ? " for IPv6" : "")
-                            : arena_printf(a, "the gateway %s does not answer", address);
-        check->advice = arena_printf(a, "Check its link, and its default route with 'ip %sroute'",
-                                     v6 ? "-6 " : "");
-    } else if (t->aim.way == FLOATING) {
-        check->detail = arena_printf(a, "the floating address %s does not answer", address);
-        check->advice =
-            arena_printf(a, "Let %s pass its firewall and its switch", v6 ? "NDP" : "ARP");
-    } else if (t->aim.way == OVERLAY) {
-        check->detail = arena_strdup(a, "TCP is lost in the overlay, although other packets pass");
-        check->advice = arena_strdup(a, "Check its firewall, and try 'ethtool -K DEVICE "
-                                        "tx-checksum-ip-generic off' on its network card");
-    } else if (ip_equal(&t->aim.address, &c->facts->floating[0].address)) {
-        check->detail = arena_printf(a, "%u/tcp does not answer" FLOATING_SILENT, t->aim.port);
-        check->advice = arena_strdup(a, "Check that the provider routes that address to this host "
-                                        "and to no other server, and check its firewall");
-    } else {
-        check->detail = arena_printf(a, "%u/tcp does not answer", t->aim.port);
-        check->advice = arena_printf(a, "Let its firewall %s %u/tcp, also from the other hosts",
-                                     t->aim.way == PROXY ? "accept" : "forward", t->aim.port);
-    }
+    if (t->aim.way == GATEWAY && t->asked_at.device == 0)
+        check_describe(a, check, SYMPTOM(NO_DEFAULT_ROUTE), v6 ? " for IPv6" : "", option);
+    else if (t->aim.way == GATEWAY)
+        check_describe(a, check, SYMPTOM(GATEWAY_SILENT), address, option);
+    else if (t->aim.way == FLOATING)
+        check_describe(a, check, SYMPTOM(FLOATING_SILENT), address, v6 ? "NDP" : "ARP");
+    else if (t->aim.way == OVERLAY)
+        check_describe(a, check, SYMPTOM(OVERLAY_LOSES_TCP), "", "");
+    else if (ip_equal(&t->aim.address, &c->facts->floating[0].address))
+        check_describe(a, check, SYMPTOM(FLOATING_PORT_SILENT), port, "");
+    else
+        check_describe(a, check, SYMPTOM(PORT_SILENT), port,
+                       t->aim.way == PROXY ? "accept" : "forward");
+    check->symptom->port = t->aim.way == OVERLAY ? 0 : t->aim.port;
+    check->symptom->ipv6 = v6;
 }
 
 /* A port that is closed on purpose must not hide that the host's others work. That of HTTPS does,
- * because a restarted agent would otherwise acquit a host that fails the visitors. */
+ * because a restarted agent would otherwise clear a host that fails the visitors. */
 static bool is_left_out(const struct entrance_checks *c, const struct target *t)
 {
-    if ((t->trial.has_passed && !t->meant) || t->aim.port == HTTPS_PORT || t->aim.way == OVERLAY)
+    if ((t->trial.has_passed && !t->closed_on_purpose) || t->aim.port == HTTPS_PORT ||
+        t->aim.way == OVERLAY)
         return false;
     for (const struct target *x = c->targets; x < c->targets + TARGETS_MAX; x++)
-        if (x->round == c->round && x->trial.has_passed && x->aim.way != OVERLAY &&
-            strcmp(x->aim.node.s, t->aim.node.s) == 0)
+        if (has_admitted(c, x, t->aim.node))
             return true;
     return false;
 }
@@ -317,7 +323,7 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
         if (failure != NULL)
             describe(c, t, a, failure);
     }
-    /* Another witness may know that such a port has passed, or is open on this host. */
+    /* Another neighbour may know that such a port has passed, or is open on this host. */
     for (size_t i = 0; i < c->wanted_count; i++) {
         const struct target *t = c->wanted[i];
         Skep__HostCheck excuse = SKEP__HOST_CHECK__INIT;
@@ -328,10 +334,12 @@ void entrance_checks_list(const struct entrance_checks *c, struct arena *a,
         for (size_t k = 0; k < health->n_checks; k++) {
             Skep__HostCheck *x = health->checks[k];
 
-            if (x->kind == SKEP__HOST_CHECK__KIND__ENTRANCE &&
-                x->result == SKEP__HOST_CHECK__RESULT__PASSES &&
-                strcmp(x->node_id, t->aim.node.s) == 0)
-                x->detail = arena_printf(a, "%s; %s", x->detail, excuse.detail);
+            if (x->kind != SKEP__HOST_CHECK__KIND__ENTRANCE ||
+                x->result != SKEP__HOST_CHECK__RESULT__PASSES ||
+                strcmp(x->node_id, t->aim.node.s) != 0)
+                continue;
+            LIST_ADD(a, x->n_excused, x->excused, excuse.symptom);
+            x->detail = arena_printf(a, "%s; %s", x->detail, excuse.detail);
         }
     }
 }

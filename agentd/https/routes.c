@@ -216,7 +216,7 @@ static void on_assignments(struct agent *ag, const Skep__AssignmentsResponse *re
 
 /* A verdict outlasts an election. Then it lapses, because nobody could lift it, and the fit hosts
  * may have gone with the leader. */
-const char *routes_check_tick(struct routes *r)
+Skep__Symptom__Cause routes_check_tick(struct routes *r)
 {
     r->leaderless_ticks = link_is_live(r->ag->link) ? 0 : r->leaderless_ticks + 1;
     proxy_set_unfit(r->proxy, r->unfit && r->leaderless_ticks < VERDICT_TICKS);

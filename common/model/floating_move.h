@@ -9,7 +9,5 @@ enum {
 
 /* An address on trial arrives when no neighbour has found it silent for so long. */
 enum { FLOATING_TRIAL_MS = 15 * 1000 };
-/* Ends the detail of such a neighbour's check. The leader searches for it, so it must stay. */
-#define FLOATING_SILENT " at the floating address"
 
 #endif

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/host_check.h"
+#include "common/model/node.h"
 #include "common/model/reason.h"
 
 #define AWAITED "waiting for service "
@@ -206,4 +208,50 @@ void legacy_awaited_names(const char *text, char *ret_service, size_t size,
     (void)snprintf(ret_service, size, "%.*s", (int)strcspn(name, " "), name);
     task = task != NULL ? task + strlen(" (task ") : "";
     (void)snprintf(ret_task_id, ID_CHARS + 1, "%.*s", (int)strcspn(task, ")"), task);
+}
+
+/* The first pattern of the kind that matches gives the cause. No rule tells the others apart. */
+static const struct {
+    const char *pattern;
+    Skep__HostCheck__Kind kind;
+    Skep__Symptom__Cause cause;
+} of_checks[] = {
+    { "*no space*", HOST_CHECK(DISK), SYMPTOM(DISK_FULL) },
+    { "* bytes are lost", HOST_CHECK(PATH), SYMPTOM(OVERLAY_LOSES_LARGE) },
+    { "* packets are lost", HOST_CHECK(PATH), SYMPTOM(OVERLAY_LOSES_SOME) },
+    { "*TCP is lost *", HOST_CHECK(PATH), SYMPTOM(OVERLAY_LOSES_TCP) },
+    { "*", HOST_CHECK(PATH), SYMPTOM(OVERLAY_SILENT) },
+    { "* as at its limit", HOST_CHECK(PROXY), SYMPTOM(PROXY_FULL) },
+    { "* at the floating address", HOST_CHECK(ENTRANCE), SYMPTOM(FLOATING_PORT_SILENT) },
+    { "*the floating address *", HOST_CHECK(ENTRANCE), SYMPTOM(FLOATING_SILENT) },
+    { "*", HOST_CHECK(ENTRANCE), SYMPTOM(PORT_SILENT) },
+    { "there is no default route*", HOST_CHECK(GATEWAY), SYMPTOM(NO_DEFAULT_ROUTE) },
+    { "*", HOST_CHECK(GATEWAY), SYMPTOM(GATEWAY_SILENT) },
+};
+
+Skep__Symptom legacy_symptom(Skep__HostCheck__Kind kind, const char *text)
+{
+    Skep__Symptom s = SKEP__SYMPTOM__INIT;
+
+    for (size_t i = 0; i < ARRAY_LEN(of_checks) && s.cause == SYMPTOM(UNKNOWN); i++) {
+        if (of_checks[i].kind == kind && fnmatch(of_checks[i].pattern, text, 0) == 0)
+            s.cause = of_checks[i].cause;
+    }
+    if (s.cause == SYMPTOM(PORT_SILENT) || s.cause == SYMPTOM(FLOATING_PORT_SILENT))
+        s.port = (uint32_t)strtoul(text + strcspn(text, "0123456789"), NULL, 10);
+    else if (kind == HOST_CHECK(ENTRANCE) || kind == HOST_CHECK(GATEWAY))
+        s.ipv6 = strchr(text, ':') != NULL || strstr(text, "IPv6") != NULL;
+    return s;
+}
+
+bool legacy_excuses(const char *detail, Skep__Symptom symptom)
+{
+    char one[ERR_MESSAGE_BYTES_MAX];
+
+    for (const char *at = strchr(detail, ';'); at != NULL; at = strchr(at + 1, ';')) {
+        (void)snprintf(one, sizeof(one), "%.*s", (int)strcspn(at + 1, ";"), at + 1);
+        if (symptom_equal(legacy_symptom(HOST_CHECK(ENTRANCE), one), symptom))
+            return true;
+    }
+    return false;
 }

@@ -5,6 +5,7 @@
 
 #include "common/err.h"
 #include "common/id.h"
+#include "proto/fitness.pb-c.h"
 #include "proto/types.pb-c.h"
 
 Skep__Reason legacy_task_reason(const Skep__TaskStatus *status);
@@ -27,5 +28,9 @@ uint64_t legacy_failed_version(const char *failure, const char **ret_rest);
 /* Finds the service and the task that the text of a wait for a dependency names. */
 void legacy_awaited_names(const char *text, char *ret_service, size_t size,
                           char ret_task_id[ID_CHARS + 1]);
+/* Reads the detail of a failed check of 0.6.0, or the reason of a verdict below level 8. */
+Skep__Symptom legacy_symptom(Skep__HostCheck__Kind kind, const char *text);
+/* Tells whether the detail of a passing check lists the symptom. */
+bool legacy_excuses(const char *detail, Skep__Symptom symptom);
 
 #endif

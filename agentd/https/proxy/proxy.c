@@ -284,7 +284,7 @@ void proxy_set_unfit(struct proxy *p, bool unfit)
     plan_pass(p, 0);
 }
 
-const char *proxy_check_tick(struct proxy *p, bool may_restart)
+Skep__Symptom__Cause proxy_check_tick(struct proxy *p, bool may_restart)
 {
     if (p->has_routes)
         pulse_tick(&p->pulse, &p->driver.haproxy, may_restart);

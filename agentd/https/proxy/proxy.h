@@ -7,6 +7,7 @@
 #include "agentd/https/core/request_log.h"
 #include "common/inbox.h"
 #include "common/loop.h"
+#include "proto/fitness.pb-c.h"
 
 struct proxy;
 
@@ -45,9 +46,8 @@ bool proxy_settled(const struct proxy *p);
 void proxy_announce_shutdown(struct proxy *p);
 /* Does the same while the host is unfit. */
 void proxy_set_unfit(struct proxy *p, bool unfit);
-/* Continues the test of pulse.h; call it every 2 s. Returns NULL without a result, "" if the test
- * passes, and else a constant text that says why not. */
-const char *proxy_check_tick(struct proxy *p, bool may_restart);
+/* Continues the test of pulse.h; call it every 2 s. */
+Skep__Symptom__Cause proxy_check_tick(struct proxy *p, bool may_restart);
 /* Tells whether there are no routes, and HAProxy has finished its requests and ended. */
 bool proxy_has_stopped(const struct proxy *p);
 

@@ -106,9 +106,9 @@ void pulse_tick(struct pulse *p, const struct haproxy *h, bool may_restart)
     p->full_ticks = serves ? 0 : p->full_ticks + at_limit;
     if (serves || at_limit || busy) {
         p->silent_ticks = p->ignored_ticks = 0;
-        p->fault = p->full_ticks >= FROZEN_TICKS ? PULSE_FULL : "";
-    } else if ((asked || p->fault != NULL) && ++p->silent_ticks >= FROZEN_TICKS) {
-        p->fault = "the proxy does not answer";
+        p->fault = p->full_ticks >= FROZEN_TICKS ? SYMPTOM(PROXY_FULL) : SYMPTOM(NONE);
+    } else if ((asked || p->fault != SYMPTOM(UNKNOWN)) && ++p->silent_ticks >= FROZEN_TICKS) {
+        p->fault = SYMPTOM(PROXY_SILENT);
     }
     /* This socket shares the ports' rules and limits. A firewall, which no restart would cure, does
      * not apply to it. */

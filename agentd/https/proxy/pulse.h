@@ -4,14 +4,13 @@
 #define SKEP_AGENTD_HTTPS_PROXY_PULSE_H
 
 #include "agentd/https/proxy/haproxy.h"
-
-#define PULSE_FULL "the proxy accepts no new connections, as at its limit"
+#include "common/model/host_check.h"
 
 struct pulse {
     int request_fd, admin_fd; /* each waits for an answer, or is -1 */
     int worker;               /* the last one that a pass has found, or 0 */
     uint64_t worker_ms;       /* its processor time at the last tick */
-    const char *fault;        /* as proxy_check_tick() returns it */
+    Skep__Symptom__Cause fault;
     uint32_t silent_ticks, full_ticks;
     uint32_t ignored_ticks; /* those in which HAProxy had its socket, and so was not starting */
     uint32_t ticks_since_restart, restarts;

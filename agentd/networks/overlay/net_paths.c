@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "common/model/host_check.h"
 
 enum {
     /* The networks of a host share this many probes per tick, but each has a few of its own. */
@@ -259,17 +260,13 @@ static void list_check(const struct network *w, const struct path *x, struct are
 
     if (c == NULL)
         return;
-    if (never_fitted || x->loss == PATH_LOST_LARGE) {
-        c->detail = arena_printf(a, "overlay packets of %u bytes are lost", w->overlay->mtu);
-        c->advice = arena_strdup(a, "Raise the MTU of its link, or lower that of the networks");
-    } else if (x->loss == PATH_LOST_SOME) {
-        c->detail = arena_strdup(a, "many overlay packets are lost");
-        c->advice = arena_strdup(a, "Check its link for errors and overload with 'ip -s link'");
-    } else {
-        c->detail = arena_printf(a, "the overlay on %u/udp does not answer", w->overlay->port);
-        c->advice =
-            arena_strdup(a, "Check its link, and open the ports that 'ctl network check' names");
-    }
+    if (never_fitted || x->loss == PATH_LOST_LARGE)
+        check_describe(a, c, SYMPTOM(OVERLAY_LOSES_LARGE), arena_printf(a, "%u", w->overlay->mtu),
+                       "");
+    else if (x->loss == PATH_LOST_SOME)
+        check_describe(a, c, SYMPTOM(OVERLAY_LOSES_SOME), "", "");
+    else
+        check_describe(a, c, SYMPTOM(OVERLAY_SILENT), arena_printf(a, "%u", w->overlay->port), "");
 }
 
 void net_list_checks(const struct net *n, struct arena *a, Skep__NodeHealth *health)

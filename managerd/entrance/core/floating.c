@@ -8,6 +8,7 @@
 #include "common/backoff.h"
 #include "common/message.h"
 #include "common/model/floating_move.h"
+#include "common/model/host_check.h"
 #include "common/model/node.h"
 #include "common/text.h"
 #include "managerd/model/floating.h"
@@ -399,7 +400,7 @@ static bool is_found_silent(const struct core_env *env)
 
         for (size_t i = 0; h != NULL && i < h->n_checks; i++) {
             if (h->checks[i]->result != SKEP__HOST_CHECK__RESULT__PASSES &&
-                strstr(h->checks[i]->detail, FLOATING_SILENT) != NULL)
+                check_symptom(h->checks[i]).cause == SYMPTOM(FLOATING_PORT_SILENT))
                 return true;
         }
     }

@@ -1,4 +1,5 @@
 /* Decides when a mirror leaves a host that the leader has judged unfit for tasks. */
+#include "common/model/host_check.h"
 #include "common/model/service.h"
 #include "common/model/task.h"
 #include "common/text.h"
@@ -11,10 +12,7 @@ const char *unfit_obstacle(const struct look *l, const Skep__Node *node)
 
     if (x == NULL)
         return NULL;
-    bool hinders = x->fault == HOST_CHECK(DISK) || x->fault == HOST_CHECK(ENGINE) ||
-                   x->fault == HOST_CHECK(PATH);
-
-    if (!node_unfit_for_tasks(node) && (!hinders || x->recovering))
+    if (!node_unfit_for_tasks(node) && (!check_stops_tasks(x->fault) || x->recovering))
         return NULL;
     return arena_printf(l->arena, "node %s %s a fault (%s)", object_name(&node->base),
                         x->recovering ? "is recovering from" : "has", x->reason);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/deleted_data.h"
+#include "common/model/host_check.h"
 #include "common/model/volume_mark.h"
 #include "managerd/model/discard.h"
 #include "managerd/model/matcher.h"
@@ -552,12 +553,13 @@ static bool doubts_disk(const struct core_env *env, const Skep__Volume *v)
         const Skep__HostCheck *c = health->checks[i];
 
         if (c->kind == HOST_CHECK(DISK) && c->result == CHECK_RESULT(FAILS) &&
-            strstr(c->detail, "no space") == NULL)
+            check_symptom(c).cause != SYMPTOM(DISK_FULL))
             return true;
     }
+    const Skep__Fitness *f = node != NULL ? node->fitness : NULL;
 
-    return node != NULL && node->fitness != NULL && node->fitness->fault == HOST_CHECK(DISK) &&
-           !node->fitness->recovering && strstr(node->fitness->reason, "no space") == NULL;
+    return f != NULL && f->fault == HOST_CHECK(DISK) && !f->recovering &&
+           fitness_symptom(f).cause != SYMPTOM(DISK_FULL);
 }
 
 /* Returns the target's copy that the operation fills or activates. Older data of the volume makes

@@ -1,4 +1,5 @@
 /* Reports the faults that the judge of hosts has found, and what Skep does about them. */
+#include "common/model/host_check.h"
 #include "common/model/node.h"
 #include "common/model/task.h"
 #include "managerd/health/core/problems/scan.h"
@@ -52,7 +53,7 @@ void find_in_fitness(struct scan *s, const void *object)
         limit = arena_printf(s->arena, ". Its %s stay, because %s",
                              node_unfit_for_visitors(node) ? "tasks" : "visitors and tasks",
                              f->restraint);
-    if (f->fault <= HOST_CHECK(PATH) && !node_is_drained(node))
+    if (check_stops_tasks(f->fault) && !node_is_drained(node))
         limit = arena_printf(s->arena, "%s%s", limit, advise_on_data(s, node));
     Skep__Problem *p = scan_report(s, PROBLEM_NODE_UNFIT, summary, "%s%s%s%s", f->reason,
                                    f->advice[0] != '\0' ? ". " : "", f->advice, limit);

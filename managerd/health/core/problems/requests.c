@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/host_check.h"
 #include "managerd/health/core/problems/latest_change.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/https/core/traffic/findings.h"
@@ -106,8 +107,8 @@ static void look_for_faults(struct search *c, const Skep__Service *service)
                 ? env->heartbeat(env->dispatcher_ctx, n->id, &(uint64_t){ 0 })
                 : NULL;
 
-        if (n != NULL && n->fitness != NULL && n->fitness->fault != HOST_CHECK(NONE) &&
-            n->fitness->fault <= HOST_CHECK(PATH) && !n->fitness->recovering)
+        if (n != NULL && n->fitness != NULL && check_stops_tasks(n->fitness->fault) &&
+            !n->fitness->recovering)
             add_clue(c, &n->base, "is a host of these tasks and has a fault; see",
                      "node inspect --pretty");
         for (size_t i = 0; h != NULL && i < h->n_memory_kills; i++) {

@@ -45,13 +45,19 @@ static void take_findings(struct arena *a, Skep__NodeHealth *kept, const Skep__N
 
 static void take_checks(struct arena *a, Skep__NodeHealth *kept, const Skep__NodeHealth *sent)
 {
-    enum { CHECKS_MAX = 32, TEXT_BYTES_MAX = 240 };
+    enum { CHECKS_MAX = 32, EXCUSED_MAX = 16, TEXT_BYTES_MAX = 240 };
 
     for (size_t i = 0; i < MIN(sent->n_checks, (size_t)CHECKS_MAX); i++) {
         Skep__HostCheck *c = known_part(a, &sent->checks[i]->base);
 
         c->detail = utf8_clean_head(a, c->detail, TEXT_BYTES_MAX);
         c->advice = utf8_clean_head(a, c->advice, TEXT_BYTES_MAX);
+        c->symptom = c->symptom != NULL ? known_part(a, &c->symptom->base) : NULL;
+        c->n_excused = 0;
+        c->excused = NULL;
+        for (size_t k = 0; k < MIN(sent->checks[i]->n_excused, (size_t)EXCUSED_MAX); k++)
+            LIST_ADD(a, c->n_excused, c->excused,
+                     known_part(a, &sent->checks[i]->excused[k]->base));
         if (strlen(c->node_id) <= ID_CHARS)
             LIST_ADD(a, kept->n_checks, kept->checks, c);
     }

@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "agentd/networks/linux/dial.h"
+#include "common/model/host_check.h"
+#include "common/model/legacy_text.h"
 #include "test/lib/nethosts.h"
 #include "test/lib/networks_text.h"
 #include "test/lib/unit.h"
@@ -57,7 +59,11 @@ static bool says(void *want)
         const Skep__HostCheck *c = health.checks[i];
 
         excuses += c->result == SKEP__HOST_CHECK__RESULT__PASSES &&
-                   strstr(c->detail, "80/tcp does not answer; 8080/tcp") != NULL;
+                   strstr(c->detail, "80/tcp does not answer; 8080/tcp") != NULL &&
+                   c->n_excused >= 2 && c->excused[1]->port == 8080;
+        /* Agents of 0.6.0 have the same words, and must agree with this one. */
+        ck_assert(c->result == SKEP__HOST_CHECK__RESULT__PASSES ||
+                  symptom_equal(*c->symptom, legacy_symptom(c->kind, c->detail)));
         if (c->result != SKEP__HOST_CHECK__RESULT__PASSES)
             said = arena_printf(&h.arena, "%s%.2s%s: %s\n", said, c->node_id,
                                 c->result == SKEP__HOST_CHECK__RESULT__FAILS ? "" : " never",

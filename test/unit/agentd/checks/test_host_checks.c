@@ -54,12 +54,12 @@ void note_unfit(struct proxy *p, bool unfit)
 }
 
 __typeof__(proxy_check_tick) note_tick __asm__("__wrap_proxy_check_tick");
-const char *note_tick(struct proxy *p, bool may_restart)
+Skep__Symptom__Cause note_tick(struct proxy *p, bool may_restart)
 {
     (void)p;
     ticks++;
     told_restart = may_restart;
-    return NULL;
+    return SYMPTOM(UNKNOWN);
 }
 
 static void setup(void)
@@ -141,16 +141,16 @@ static int listen_at(const char *name)
 }
 
 /* The daemon at fd answers before each tick. */
-static const char *tick_engine(struct engine_check *c, int count, int fd)
+static Skep__Symptom__Cause tick_engine(struct engine_check *c, int count, int fd)
 {
     CLEANUP_FREE char *path = xasprintf("%s/docker.sock", options.run_dir);
-    const char *fault = NULL;
+    Skep__Symptom__Cause fault = SYMPTOM(UNKNOWN);
 
     while (count-- > 0) {
         ck_assert(fd < 0 || write(fd, "x", 1) == 1);
         fault = engine_check_tick(c, path);
     }
-    return fault != NULL ? fault : "none";
+    return fault;
 }
 
 TEST(only_a_daemon_that_has_answered_hangs_soon)
@@ -158,50 +158,50 @@ TEST(only_a_daemon_that_has_answered_hangs_soon)
     struct engine_check c = { .docker.fd = -1, .containerd.fd = -1 };
     CLEANUP_FREE char *folder = xasprintf("%s/containerd", options.run_dir);
 
-    ck_assert_str_eq(tick_engine(&c, 200, -1), "none");
+    ck_assert_int_eq(tick_engine(&c, 200, -1), SYMPTOM(UNKNOWN));
     ck_assert_int_eq(mkdir(folder, 0700), 0);
     CLEANUP_CLOSE int first = listen_at("docker.sock");
     CLEANUP_CLOSE int second = listen_at("containerd/containerd.sock");
 
-    ck_assert_str_eq(tick_engine(&c, 60, -1), "none");
+    ck_assert_int_eq(tick_engine(&c, 60, -1), SYMPTOM(UNKNOWN));
     int docker = accept4(first, NULL, NULL, SOCK_CLOEXEC);
     CLEANUP_CLOSE int containerd = accept4(second, NULL, NULL, SOCK_CLOEXEC);
 
     for (int i = 0; i < 3; i++) { /* both are slow */
-        ck_assert_str_eq(tick_engine(&c, 3, docker), "");
-        ck_assert_str_eq(tick_engine(&c, 3, containerd), "");
+        ck_assert_int_eq(tick_engine(&c, 3, docker), SYMPTOM(NONE));
+        ck_assert_int_eq(tick_engine(&c, 3, containerd), SYMPTOM(NONE));
     }
-    ck_assert_str_eq(tick_engine(&c, 4, docker), "containerd does not answer");
-    ck_assert_str_eq(tick_engine(&c, 1, containerd), "");
+    ck_assert_int_eq(tick_engine(&c, 4, docker), SYMPTOM(CONTAINERD_SILENT));
+    ck_assert_int_eq(tick_engine(&c, 1, containerd), SYMPTOM(NONE));
     (void)close(docker); /* it restarts behind systemd's socket */
-    ck_assert_str_eq(tick_engine(&c, 60, -1), "none");
-    ck_assert_str_eq(tick_engine(&c, 100, -1), "the Docker engine does not answer");
+    ck_assert_int_eq(tick_engine(&c, 60, -1), SYMPTOM(UNKNOWN));
+    ck_assert_int_eq(tick_engine(&c, 100, -1), SYMPTOM(DOCKER_SILENT));
     (void)close(c.docker.fd);
     (void)close(c.containerd.fd);
 }
 
 /* ---- the disk ---- */
 
-static const char *write_once(const char *folder, int error)
+static Skep__Symptom__Cause write_once(const char *folder, int error)
 {
     disk_error = error;
     while (disk.write == NULL)
         disk_check_tick(&disk, loop, folder);
     UNTIL(disk.write == NULL);
-    return disk.fault != NULL ? disk.fault : "none";
+    return disk.fault;
 }
 
 TEST(a_disk_fails_by_its_own_repeated_errors_and_gets_no_litter)
 {
     CLEANUP_FREE char *folder = tmpdir_new_in_memory();
 
-    ck_assert_str_eq(write_once(folder, 0), "");
-    ck_assert_str_eq(write_once(folder, EIO), "");
-    ck_assert_str_eq(write_once(folder, EIO), "the data disk reports I/O errors");
-    ck_assert_str_eq(write_once(folder, EROFS), "the data disk is read-only");
-    ck_assert_str_eq(write_once(folder, ENOSPC), "the data disk has no space or no inodes left");
-    ck_assert_str_eq(write_once(folder, EMFILE), "none");
-    ck_assert_str_eq(write_once(folder, 0), "");
+    ck_assert_int_eq(write_once(folder, 0), SYMPTOM(NONE));
+    ck_assert_int_eq(write_once(folder, EIO), SYMPTOM(NONE));
+    ck_assert_int_eq(write_once(folder, EIO), SYMPTOM(DISK_ERRORS));
+    ck_assert_int_eq(write_once(folder, EROFS), SYMPTOM(DISK_READ_ONLY));
+    ck_assert_int_eq(write_once(folder, ENOSPC), SYMPTOM(DISK_FULL));
+    ck_assert_int_eq(write_once(folder, EMFILE), SYMPTOM(UNKNOWN));
+    ck_assert_int_eq(write_once(folder, 0), SYMPTOM(NONE));
     ck_assert_int_eq(rmdir(folder), 0);
 }
 

@@ -125,6 +125,33 @@ TEST(the_leader_keeps_a_bounded_report_and_stores_nothing)
     dispatcher_rig_deinit(&r);
 }
 
+TEST(the_leader_keeps_the_symptoms_of_a_check_within_bounds)
+{
+    struct dispatcher_rig r;
+    Skep__NodeHealth sent = SKEP__NODE_HEALTH__INIT;
+    Skep__HostCheck check = SKEP__HOST_CHECK__INIT;
+    Skep__Symptom symptom = SKEP__SYMPTOM__INIT, *many[100];
+
+    symptom.port = 443;
+    for (size_t i = 0; i < ARRAY_LEN(many); i++)
+        many[i] = &symptom;
+    check.symptom = &symptom;
+    check.excused = many;
+    check.n_excused = ARRAY_LEN(many);
+    sent.checks = (Skep__HostCheck *[]){ &check };
+    sent.n_checks = 1;
+    dispatcher_rig_init(&r);
+    dispatcher_rig_node(&r, "n1", 1);
+    send_health(&r, dispatcher_rig_agent(&r, "n1"), &sent);
+    symptom.port = 0;
+    const Skep__HostCheck *kept = dispatcher_heartbeat(r.d, "n1", &(uint64_t){ 0 })->checks[0];
+
+    ck_assert_uint_eq(kept->symptom->port, 443);
+    ck_assert_uint_eq(kept->n_excused, 16);
+    ck_assert_uint_eq(kept->excused[15]->port, 443);
+    dispatcher_rig_deinit(&r);
+}
+
 static void send_usage(struct dispatcher_rig *r, struct net_agent *a, uint64_t seconds,
                        uint64_t bytes)
 {

@@ -51,7 +51,7 @@ static void await_pass(void)
     pulse_tick(&pulse, &haproxy, false);
     await_answer(pulse.request_fd);
     pulse_tick(&pulse, &haproxy, false);
-    ck_assert_str_eq(pulse.fault, "");
+    ck_assert_int_eq(pulse.fault, SYMPTOM(NONE));
     await_answer(pulse.request_fd);
 }
 
@@ -109,9 +109,9 @@ TEST(a_frozen_proxy_is_restarted_if_that_is_allowed_and_later_the_next_time)
     freeze_worker();
     spawn_kill(&rig.haproxy, SIGSTOP);
     tick(4, true);
-    ck_assert_str_eq(pulse.fault, "");
+    ck_assert_int_eq(pulse.fault, SYMPTOM(NONE));
     tick(20, false);
-    ck_assert(pulse.fault[0] != '\0' && pulse.restarts == 0);
+    ck_assert(pulse.fault == SYMPTOM(PROXY_SILENT) && pulse.restarts == 0);
     tick(1, true);
     ck_assert_uint_eq(pulse.restarts, 1);
     await_restart();
@@ -134,7 +134,7 @@ TEST(a_proxy_at_its_limit_is_reported_and_left_alone)
         tick(1, true);
         await_answer(pulse.admin_fd);
     }
-    ck_assert_str_eq(pulse.fault, PULSE_FULL);
+    ck_assert_int_eq(pulse.fault, SYMPTOM(PROXY_FULL));
     ck_assert(proxy_rig_exchange(client, "GET / HTTP/1.1\r\nHost: a.test\r\n\r\n", "task="));
     curl_easy_cleanup(client);
     (void)haproxy_ask(&haproxy, &rig.arena, PROXY_ADMIN_SOCKET, "set maxconn global 100");
@@ -150,7 +150,7 @@ TEST(a_silent_proxy_that_uses_the_processor_passes)
         continue;
     tick(4, false);
     spawn_kill(&rig.haproxy, SIGCONT);
-    ck_assert_str_eq(pulse.fault, "");
+    ck_assert_int_eq(pulse.fault, SYMPTOM(NONE));
 }
 
 TEST(an_unfit_host_fails_its_health_address_from_a_workers_first_request_on)

@@ -529,9 +529,9 @@ static const Skep__NodeHealth *finds_silence(void *ctx, const char *node_id, uin
     (void)ctx;
     *ret_heard_ms = w.now_ms;
     spec_set_all(&health->base, &arena, "checks[0].kind=ENTRANCE checks[0].result=NEVER_PASSED");
-    health->checks[0]->detail = (char *)"443/tcp does not answer" FLOATING_SILENT;
-    if (trial == OTHER_FAULT)
-        health->checks[0]->detail = (char *)"443/tcp does not answer";
+    spec_set(&health->base, &arena,
+             trial == OTHER_FAULT ? "checks[0].symptom.cause=PORT_SILENT"
+                                  : "checks[0].symptom.cause=FLOATING_PORT_SILENT");
     return strcmp(node_id, "n2") == 0 ? health : NULL;
 }
 

@@ -118,20 +118,20 @@ TEST(an_unfit_host_keeps_its_data_and_gets_more_only_on_request)
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
 }
 
-TEST(a_move_off_a_disk_with_errors_keeps_the_standby_copy)
+TEST_LOOP(a_move_off_a_disk_keeps_the_standby_copy_unless_it_is_only_full, 0, 2)
 {
     create("db", "volume_standby=1m" DATA "data");
     run_ms(5000);
     const struct id standby = id_from_str(volume_standby(volume("data"))->id);
 
-    make_unfit("n0", "DISK");
+    make_unfit("n0", _i == 0 ? "DISK" : "DISK fitness.symptom.cause=DISK_FULL");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
     make_unfit("n0", "PATH"); /* the doubt outlasts the fault */
     run_ms(180000);
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
     const Skep__VolumeCopy *kept = volume_copy_get(volume("data"), standby.s);
 
-    ck_assert(kept != NULL && kept->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED);
+    ck_assert_int_eq(kept != NULL && kept->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED, _i == 0);
 }
 
 TEST(a_target_must_have_room_for_the_task)
