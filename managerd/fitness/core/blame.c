@@ -16,7 +16,7 @@ static int compare_id(const void *id, const void *host)
 /* Visits the checks of one kind among Ready hosts. Tells whether any call returned true. */
 static bool each_check(struct round *r, Skep__HostCheck__Kind kind, check_fn *visit)
 {
-    const bool of_peer = kind == HOST_CHECK(PATH) || kind == HOST_CHECK(ENTRANCE);
+    const bool of_peer = check_kind(kind)->of_peer;
     bool any = false;
 
     for (struct host *from = r->hosts; from < r->hosts + r->count; from++) {
@@ -37,7 +37,7 @@ static bool each_check(struct round *r, Skep__HostCheck__Kind kind, check_fn *vi
 
 /* Nothing passes, so no host stands apart. But the loss of the third host does not cure an unfit
  * one. */
-static void acquit_all(struct round *r, Skep__HostCheck__Kind kind)
+static void clear_all(struct round *r, Skep__HostCheck__Kind kind)
 {
     size_t count = 0;
     bool is_new = false;
@@ -55,9 +55,10 @@ static void acquit_all(struct round *r, Skep__HostCheck__Kind kind)
 /* An agent that has restarted has forgotten that a check once passed, but the verdict has not. */
 static bool fails(const Skep__HostCheck *c, const struct host *h)
 {
-    return c->result == CHECK_RESULT(FAILS) ||
-           (c->result == CHECK_RESULT(NEVER_PASSED) && h->stored->fault == c->kind &&
-            strstr(h->stored->reason, c->detail) != NULL);
+    if (c->result != CHECK_RESULT(NEVER_PASSED))
+        return c->result == CHECK_RESULT(FAILS);
+    return h->stored->fault == c->kind &&
+           symptom_equal(fitness_symptom(h->stored), check_symptom(c));
 }
 
 static bool blame_own(struct round *r, struct host *from, struct host *to, const Skep__HostCheck *c)
@@ -115,7 +116,7 @@ static bool joins_sound_hosts(struct round *r, struct host *from, struct host *t
 
 /* ---- entrances ---- */
 
-/* A witness that is cut off itself accuses nobody. */
+/* A neighbour that is cut off itself blames nobody. */
 static bool blame_entrance(struct round *r, struct host *from, struct host *to,
                            const Skep__HostCheck *c)
 {
@@ -125,15 +126,15 @@ static bool blame_entrance(struct round *r, struct host *from, struct host *to,
     return to->blamed[c->kind] != NULL;
 }
 
-/* One witness that gets in acquits a host, except for a port that it has excused. */
-static bool acquit_entrance(struct round *r, struct host *from, struct host *to,
-                            const Skep__HostCheck *c)
+/* One neighbour that gets in clears a host, except for a port that it has excused. */
+static bool clear_entrance(struct round *r, struct host *from, struct host *to,
+                           const Skep__HostCheck *c)
 {
     const Skep__HostCheck *blamed = to->blamed[c->kind];
 
-    (void)from;
+    (void)r, (void)from;
     if (c->result == CHECK_RESULT(PASSES) && blamed != NULL &&
-        strstr(c->detail, arena_printf(r->arena, "; %s", blamed->detail)) == NULL)
+        !check_excuses(c, check_symptom(blamed)))
         to->blamed[c->kind] = NULL;
     return c->result == CHECK_RESULT(PASSES);
 }
@@ -146,10 +147,10 @@ void blame_hosts(struct round *r)
     if (each_check(r, HOST_CHECK(PATH), count_path) &&
         each_check(r, HOST_CHECK(PATH), blame_path) &&
         !each_check(r, HOST_CHECK(PATH), joins_sound_hosts))
-        acquit_all(r, HOST_CHECK(PATH));
+        clear_all(r, HOST_CHECK(PATH));
     if (each_check(r, HOST_CHECK(ENTRANCE), blame_entrance) &&
-        !each_check(r, HOST_CHECK(ENTRANCE), acquit_entrance))
-        acquit_all(r, HOST_CHECK(ENTRANCE));
+        !each_check(r, HOST_CHECK(ENTRANCE), clear_entrance))
+        clear_all(r, HOST_CHECK(ENTRANCE));
     if (!each_check(r, HOST_CHECK(GATEWAY), blame_own))
-        acquit_all(r, HOST_CHECK(GATEWAY));
+        clear_all(r, HOST_CHECK(GATEWAY));
 }

@@ -2,29 +2,42 @@
 #ifndef SKEP_MANAGERD_FITNESS_CORE_INTERNAL_H
 #define SKEP_MANAGERD_FITNESS_CORE_INTERNAL_H
 
-#include "common/arena.h"
+#include "common/model/host_check.h"
 #include "common/model/node.h"
 #include "managerd/fitness/core/judge.h"
 
-/* The kinds of checks are numbered from the gravest one on. */
-enum { KINDS = HOST_CHECK(GATEWAY) + 1 };
+/* Says whether a condition holds, and since when without a break. */
+struct streak {
+    bool holds;
+    uint64_t since_ms;
+};
+
+static inline void streak_note(struct streak *s, bool holds, uint64_t now_ms)
+{
+    *s = (struct streak){ holds, s->holds ? s->since_ms : now_ms };
+}
+
+static inline bool streak_has_lasted(struct streak s, uint64_t ms, uint64_t now_ms)
+{
+    return s.holds && now_ms >= s.since_ms + ms;
+}
 
 /* What the judge remembers of a host between two rounds. */
 struct record {
     struct id id;
-    uint64_t failing_ms[KINDS]; /* since when it is blamed for each kind; 0: it is not */
-    uint64_t alive_ms;          /* when it was first heard while it was blamed; 0: not yet */
-    uint64_t sound_ms;          /* since when it is blamed for none */
-    bool untold;
+    struct streak blamed[CHECK_KINDS];
+    struct streak heard; /* it is blamed, and has sent a heartbeat meanwhile */
+    uint64_t quiet_since_ms;
+    bool must_notify; /* its agent has yet to hear of a change */
 };
 
 struct judge {
     struct record *records; /* in the order of the IDs */
-    size_t count, told_count;
-    bool tells_all; /* the next round marks every record as untold */
+    size_t count, notified_count;
+    bool notifies_all; /* from the next round on */
     uint64_t due_ms;
-    uint64_t cut_ms; /* since when another manager would be a better leader; 0: none would */
-    uint64_t handed_ms;
+    struct streak cut; /* another manager reaches a host that the leader's does not */
+    uint64_t next_handover_ms;
 };
 
 struct host {
@@ -32,11 +45,12 @@ struct host {
     const Skep__Fitness *stored;    /* never NULL */
     const Skep__NodeHealth *health; /* NULL: it is not Ready, or has sent no heartbeat */
     uint64_t heard_ms;
-    const Skep__HostCheck *blamed[KINDS];
+    const Skep__HostCheck *blamed[CHECK_KINDS];
     const struct host *peer; /* the other end of the blamed path */
     size_t bad_paths;
-    bool faulty;
-    uint64_t weight; /* of what it would have to move; 0: not computed */
+    bool is_blamed;                 /* for any kind, and not in maintenance */
+    const Skep__HostCheck *lasting; /* the gravest that it has been blamed for long enough */
+    uint64_t weight;                /* of what it would have to move; 0: not computed */
     Skep__Fitness next;
 };
 
@@ -46,10 +60,10 @@ struct round {
     struct arena *arena;
     struct host *hosts; /* in the order of the IDs */
     size_t count;
-    size_t members, unfit; /* the hosts that are not retired, and those with a verdict so far */
-    size_t blamed[KINDS];
-    const Skep__Node *refuges[16]; /* the first hosts without a fault */
-    size_t refuge_count;
+    size_t members, unfit; /* the hosts that count for the minority; those with a verdict so far */
+    size_t blamed[CHECK_KINDS];
+    const Skep__Node *targets[16]; /* the first hosts that could take over */
+    size_t target_count;
 };
 
 /* Finds the hosts that the checks set apart (blame.c). */
@@ -62,6 +76,6 @@ uint64_t ties_weight(const struct round *r, struct host *h);
 void ties_restrain(const struct round *r, struct host *h);
 
 /* Returns how long a fault must last: by then every host has sent a heartbeat. */
-uint64_t judge_patience_ms(const struct core_env *env);
+uint64_t judge_grace_ms(const struct core_env *env);
 
 #endif

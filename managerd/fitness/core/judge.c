@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/backoff.h"
 #include "managerd/fitness/core/internal.h"
 #include "managerd/model/fitness.h"
@@ -11,12 +12,11 @@
 #include "managerd/store/levels.h"
 
 #define NS_PER_MS INT64_C(1000000)
-#define ONLY_FULL "the load would only move to another host"
-#define FORGIVEN_NS (NS_PER_MS * 1000 * 3600)
+#define RELAPSE_NS (NS_PER_MS * 1000 * 3600)
 
 enum {
     ROUND_MS = 500, /* and one more for each host */
-    PATIENCE_MS_MIN = 4000,
+    GRACE_MS_MIN = 4000,
     CHECK_MS = 10 * 1000, /* an agent reports a fault within this time, whatever the heartbeat */
     RETURN_MS = 30 * 1000,
     RETURN_MS_MAX = 32 * 60 * 1000,
@@ -32,11 +32,11 @@ bool judge_may_act(const struct store *s)
            cluster->spec->healing != SKEP__CLUSTER_SPEC__HEALING__HEALING_OFF;
 }
 
-uint64_t judge_patience_ms(const struct core_env *env)
+uint64_t judge_grace_ms(const struct core_env *env)
 {
     int64_t period_ms = store_cluster(env->store)->spec->heartbeat_period / NS_PER_MS;
 
-    return (uint64_t)MAX(period_ms, (int64_t)PATIENCE_MS_MIN) + env->unread_ms;
+    return (uint64_t)MAX(period_ms, (int64_t)GRACE_MS_MIN) + env->unread_ms;
 }
 
 static int compare_id(const void *id, const void *record)
@@ -49,7 +49,7 @@ static struct record *record_of(const struct judge *j, const char *id)
     return j->count > 0 ? bsearch(id, j->records, j->count, sizeof(*j->records), compare_id) : NULL;
 }
 
-/* ---- the evidence ---- */
+/* ---- the facts ---- */
 
 static void list_hosts(struct round *r)
 {
@@ -71,149 +71,218 @@ static void list_hosts(struct round *r)
     }
 }
 
-/* A drain that has ended leaves the host to its operator. Until then a fault may hold it up. A
- * verdict outlasts it, because an outer balancer would send visitors to the drained host again. */
-static bool is_retired(const struct store *s, const Skep__Node *node)
+/* Tells whether a drain has left the host to its operator. Until the drain ends, a fault may hold
+ * it up. A verdict outlasts the drain, or an outer balancer would send visitors to the host again.
+ */
+static bool is_in_maintenance(const struct store *s, const Skep__Node *node)
 {
     return node_is_drained(node) && !node_unfit_for_visitors(node) && !fitness_has_tasks(s, node);
 }
 
-static void remember(struct judge *j, struct round *r)
+static void update_record(struct round *r, struct host *h, struct record *record)
+{
+    const uint64_t now_ms = r->env->now_ms;
+    const bool counts = h->health != NULL && !is_in_maintenance(r->env->store, h->node);
+    const bool just_heard = h->heard_ms + 2 * (uint64_t)ROUND_MS + r->count > now_ms;
+
+    for (size_t kind = 0; kind < CHECK_KINDS; kind++) {
+        const bool blamed = counts && h->blamed[kind] != NULL;
+
+        streak_note(&record->blamed[kind], blamed, now_ms);
+        r->blamed[kind] += blamed && !h->blamed[kind]->by_load && !node_is_drained(h->node);
+        h->is_blamed |= blamed;
+    }
+    streak_note(&record->heard, h->is_blamed && (record->heard.holds || just_heard), now_ms);
+    /* A failure that does not last does not delay the return of a recovering host. */
+    if (!counts || (h->is_blamed && !h->stored->recovering))
+        record->quiet_since_ms = now_ms;
+}
+
+static void update_records(struct judge *j, struct round *r)
 {
     struct record *records = xcalloc(r->count + 1, sizeof(*records));
-    const uint64_t now_ms = r->env->now_ms;
 
     for (size_t i = 0; i < r->count; i++) {
-        struct host *h = &r->hosts[i];
-        const struct record *old = record_of(j, h->node->id);
-        struct record *record = &records[i];
-        const bool counts = h->health != NULL && !is_retired(r->env->store, h->node);
+        const char *id = r->hosts[i].node->id;
+        const struct record *old = record_of(j, id);
 
-        if (old != NULL)
-            *record = *old;
-        record->untold |= j->tells_all;
-        (void)snprintf(record->id.s, sizeof(record->id.s), "%s", h->node->id);
-        for (size_t kind = 0; kind < KINDS; kind++) {
-            const bool blamed = counts && h->blamed[kind] != NULL;
-
-            if (!blamed || record->failing_ms[kind] == 0)
-                record->failing_ms[kind] = blamed ? now_ms : 0;
-            r->blamed[kind] += blamed && !h->blamed[kind]->by_load && !node_is_drained(h->node);
-            h->faulty |= blamed;
-        }
-        if (old == NULL || (h->faulty && !h->stored->recovering) || !counts)
-            record->sound_ms = now_ms;
-        if (!h->faulty)
-            record->alive_ms = 0;
-        else if (record->alive_ms == 0 && h->heard_ms + 2 * (uint64_t)ROUND_MS + r->count > now_ms)
-            record->alive_ms = now_ms;
+        records[i] = old != NULL ? *old : (struct record){ .quiet_since_ms = r->env->now_ms };
+        records[i].must_notify |= j->notifies_all;
+        (void)snprintf(records[i].id.s, sizeof(records[i].id.s), "%s", id);
+        update_record(r, &r->hosts[i], &records[i]);
     }
     free(j->records);
     j->records = records;
     j->count = r->count;
-    j->tells_all = false;
-    j->told_count = 0;
+    j->notifies_all = false;
+    j->notified_count = 0;
 }
 
-static char *reason_of(struct arena *a, const struct host *h, const Skep__HostCheck *c)
+/* A full proxy explains a silent entrance, but not a silent gateway, which then comes first. */
+static bool is_masked(const struct host *h, size_t kind)
 {
-    if (c->kind == HOST_CHECK(ENTRANCE))
-        return arena_printf(a, "other hosts find that %s", c->detail);
-    if (c->kind != HOST_CHECK(PATH))
-        return c->detail;
-    /* Both ends report a path. */
-    return arena_printf(a, "between it and %s, %s",
-                        h->bad_paths > 2 ? "other hosts" : object_name(&h->peer->node->base),
-                        c->detail);
+    if (h->blamed[HOST_CHECK(PROXY)] == NULL || !h->blamed[HOST_CHECK(PROXY)]->by_load)
+        return false;
+    return kind == HOST_CHECK(ENTRANCE) ||
+           (kind == HOST_CHECK(PROXY) && h->blamed[HOST_CHECK(GATEWAY)] != NULL);
 }
 
-static void acquit(struct host *h)
+/* A host that is silent altogether is the dispatcher's business, so a fault must also outlast the
+ * host's next sign of life. */
+static const Skep__HostCheck *lasting_check(const struct round *r, const struct host *h,
+                                            const struct record *record)
 {
-    h->next = no_verdict;
-    if (node_is_drained(h->node)) /* an operator has taken over */
-        return;
-    h->next.since = h->stored->since;
-    h->next.relapses = h->stored->relapses;
-}
+    const uint64_t wait_ms =
+        judge_grace_ms(r->env) + fitness_scale_ms(r->env->store, CHECK_MS) - CHECK_MS;
+    const Skep__HostCheck *gravest = NULL;
 
-/* Sets the fault of h->next. A host that is silent altogether is the dispatcher's business, so a
- * fault must also outlast the host's next sign of life. */
-static void find_fault(const struct round *r, struct host *h, struct record *record)
-{
-    const uint64_t now_ms = r->env->now_ms, patience_ms = judge_patience_ms(r->env);
-    const uint64_t wait_ms = patience_ms + fitness_scale_ms(r->env->store, CHECK_MS) - CHECK_MS;
-    const bool is_full =
-        h->blamed[HOST_CHECK(PROXY)] != NULL && h->blamed[HOST_CHECK(PROXY)]->by_load;
+    if (!streak_has_lasted(record->heard, GRACE_MS_MIN, r->env->now_ms))
+        return NULL;
+    for (size_t kind = 0; kind < CHECK_KINDS; kind++) {
+        const Skep__HostCheck *c = h->blamed[kind];
 
-    for (size_t kind = 0; kind < KINDS; kind++) {
-        const uint64_t since_ms = record->failing_ms[kind];
-
-        if (since_ms == 0 || now_ms < since_ms + wait_ms || record->alive_ms == 0 ||
-            now_ms < record->alive_ms + PATIENCE_MS_MIN)
+        if (!streak_has_lasted(record->blamed[kind], wait_ms, r->env->now_ms) || is_masked(h, kind))
             continue;
-        /* A full proxy explains a silent entrance, but not a silent gateway. */
-        if (is_full && (kind == HOST_CHECK(ENTRANCE) ||
-                        (kind == HOST_CHECK(PROXY) && h->blamed[HOST_CHECK(GATEWAY)] != NULL)))
-            continue;
-        h->next.fault = h->blamed[kind]->kind;
-        h->next.reason = reason_of(r->arena, h, h->blamed[kind]);
-        h->next.advice = h->blamed[kind]->advice;
-        h->next.recovering = false;
-        record->sound_ms = now_ms;
-        return;
+        if (gravest == NULL || check_kind(c->kind)->verdict > check_kind(gravest->kind)->verdict)
+            gravest = c;
     }
-    const uint64_t sound_for_ms = now_ms - record->sound_ms;
-
-    h->next.recovering |= sound_for_ms >= patience_ms || node_is_down(h->node);
-    if (node_is_down(h->node)) /* the fault is remembered, in case the reboot does not cure it */
-        h->next.verdict = FITNESS(FIT);
-    if (h->next.fault == HOST_CHECK(NONE) ||
-        (node_is_drained(h->node) && (h->next.recovering || h->next.verdict == FITNESS(FIT))) ||
-        (!h->faulty && sound_for_ms >= backoff_ms(h->stored->relapses, RETURN_MS, RETURN_MS_MAX)))
-        acquit(h);
+    return gravest;
 }
 
-/* ---- the verdict ---- */
+enum phase { HEALTHY, FAULTY, RECOVERING };
 
-static bool is_only_full(const struct host *h)
+static enum phase phase_of(const Skep__Fitness *f)
+{
+    if (f->fault == HOST_CHECK(NONE))
+        return HEALTHY;
+    return f->recovering ? RECOVERING : FAULTY;
+}
+
+static bool is_overloaded(const struct host *h)
 {
     const Skep__HostCheck *c = h->blamed[h->next.fault];
 
-    return c != NULL ? c->by_load : strcmp(h->next.restraint, ONLY_FULL) == 0;
+    return c != NULL ? c->by_load : fitness_symptom(&h->next).cause == SYMPTOM(PROXY_FULL);
 }
 
-static const char *restraint_of(const struct round *r, const struct host *h)
+/* It needs no heartbeat, or a new leader would find no target, and lift every verdict. */
+static bool can_take_over(const struct host *h)
+{
+    return node_is_ready(h->node) && !node_is_drained(h->node) &&
+           (phase_of(&h->next) != FAULTY || is_overloaded(h));
+}
+
+/* ---- the rules ---- */
+
+enum fault_step { FAULT_KEEP, FAULT_CONFIRM, FAULT_RECOVER, FAULT_SUSPEND, FAULT_CLEAR };
+
+/* The engine of m2 hangs, and m2 is blamed from second 8. At 13 the fault is confirmed, and m2 is
+ * FAULTY. The engine answers again at 60. From 65 m2 is RECOVERING, and keeps its verdict. At 90 it
+ * is cleared, and HEALTHY. quiet_ms counts from second 60. */
+static enum fault_step fault_rule(const struct host *h, uint64_t quiet_ms, uint64_t grace_ms)
+{
+    const Skep__Fitness *f = h->stored;
+    const bool has_ended = f->recovering || node_is_down(h->node) || quiet_ms >= grace_ms;
+
+    if (h->lasting != NULL)
+        return FAULT_CONFIRM;
+    if (phase_of(f) == HEALTHY)
+        return FAULT_CLEAR;
+    if (node_is_drained(h->node) && (has_ended || f->verdict == FITNESS(FIT)))
+        return FAULT_CLEAR;
+    if (!h->is_blamed && quiet_ms >= backoff_ms(f->relapses, RETURN_MS, RETURN_MS_MAX))
+        return FAULT_CLEAR;
+    if (node_is_down(h->node)) /* the fault is kept, in case the reboot does not cure it */
+        return FAULT_SUSPEND;
+    return has_ended ? FAULT_RECOVER : FAULT_KEEP;
+}
+
+/* The last four only report the fault. */
+enum verdict_step { VERDICT_KEEP, VERDICT_IMPOSE, HEALING_OFF, ONLY_LOAD, NO_TARGET, NO_MINORITY };
+
+static enum verdict_step verdict_rule(const struct round *r, const struct host *h)
 {
     if (!judge_may_act(r->env->store))
-        return "the cluster has --heal-hosts=false";
-    if (is_only_full(h))
-        return ONLY_FULL;
-    if (r->refuge_count == 0 || (r->refuge_count == 1 && r->refuges[0] == h->node))
-        return "no other host is fit";
-    if (2 * (r->unfit + 1) >= r->members ||
-        (h->stored->verdict == FITNESS(FIT) && 2 * r->blamed[h->next.fault] >= r->members))
-        return "only a minority of the hosts can be unfit";
-    return NULL;
+        return HEALING_OFF;
+    if (is_overloaded(h))
+        return ONLY_LOAD;
+    if (r->target_count == 0 || (r->target_count == 1 && r->targets[0] == h->node))
+        return NO_TARGET;
+    if (2 * (r->unfit + 1) >= r->members)
+        return NO_MINORITY;
+    if (h->stored->verdict == FITNESS(FIT) && 2 * r->blamed[h->next.fault] >= r->members)
+        return NO_MINORITY;
+    return phase_of(&h->next) == FAULTY && h->blamed[h->next.fault] != NULL ? VERDICT_IMPOSE
+                                                                            : VERDICT_KEEP;
 }
 
-static void give_verdict(struct round *r, struct host *h)
+/* ---- the steps ---- */
+
+static void take_fault_step(const struct round *r, struct host *h, struct record *record,
+                            enum fault_step step)
 {
-    const char *restraint = restraint_of(r, h);
+    static const enum phase results[] = {
+        [FAULT_KEEP] = FAULTY,        [FAULT_CONFIRM] = FAULTY, [FAULT_RECOVER] = RECOVERING,
+        [FAULT_SUSPEND] = RECOVERING, [FAULT_CLEAR] = HEALTHY,
+    };
     Skep__Fitness *f = &h->next;
 
-    if (restraint != NULL) {
+    switch (step) {
+    case FAULT_KEEP:
+        break;
+    case FAULT_CONFIRM:
+        f->fault = h->lasting->kind;
+        f->symptom = MESSAGE_NEW(r->arena, symptom);
+        *f->symptom = check_symptom(h->lasting);
+        /* Both ends report a path, so two bad ones are one other host. */
+        f->reason =
+            check_reason(r->arena, h->lasting,
+                         h->peer == NULL || h->bad_paths > 2 ? "other hosts"
+                                                             : object_name(&h->peer->node->base));
+        f->advice = h->lasting->advice;
+        f->recovering = false;
+        record->quiet_since_ms = r->env->now_ms;
+        break;
+    case FAULT_RECOVER:
+        f->recovering = true;
+        break;
+    case FAULT_SUSPEND:
+        f->recovering = true;
         f->verdict = FITNESS(FIT);
-        f->restraint = (char *)(f->recovering ? "" : restraint);
-    } else if (!f->recovering && h->blamed[f->fault] != NULL) {
-        f->verdict = f->fault <= HOST_CHECK(PATH) ? FITNESS(NO_TASKS) : FITNESS(NO_VISITORS);
-        f->restraint = (char *)"";
-        /* A handover that has begun changes the ties, and must not be undone by that. */
-        if (f->verdict == FITNESS(NO_TASKS) &&
-            (!node_unfit_for_tasks(h->node) || h->stored->recovering ||
-             h->stored->fault != f->fault))
-            ties_restrain(r, h);
+        break;
+    case FAULT_CLEAR: /* after a drain, which is an operator's work, no fault is a relapse */
+        *f = no_verdict;
+        f->since = node_is_drained(h->node) ? 0 : h->stored->since;
+        f->relapses = node_is_drained(h->node) ? 0 : h->stored->relapses;
+        break;
     }
+    ASSERT(phase_of(f) == results[step]);
+    ASSERT(f->verdict == FITNESS(FIT) || (phase_of(f) != HEALTHY && !node_is_down(h->node)));
+}
+
+static void take_verdict_step(struct round *r, struct host *h, enum verdict_step step)
+{
+    static const char *const restraints[] = {
+        [VERDICT_IMPOSE] = "",
+        [HEALING_OFF] = "the cluster has --heal-hosts=false",
+        [ONLY_LOAD] = "the load would only move to another host",
+        [NO_TARGET] = "no other host is fit",
+        [NO_MINORITY] = "only a minority of the hosts can be unfit",
+    };
+    Skep__Fitness *f = &h->next;
+    const bool is_handing_over =
+        node_unfit_for_tasks(h->node) && !h->stored->recovering && h->stored->fault == f->fault;
+
+    ASSERT(phase_of(f) == FAULTY || (phase_of(f) == RECOVERING && step != VERDICT_IMPOSE));
+    if (step != VERDICT_KEEP) {
+        f->verdict = step == VERDICT_IMPOSE ? check_kind(f->fault)->verdict : FITNESS(FIT);
+        f->restraint = (char *)(f->recovering ? "" : restraints[step]);
+    }
+    /* A handover that has begun changes the ties, and must not be undone by that. */
+    if (step == VERDICT_IMPOSE && f->verdict == FITNESS(NO_TASKS) && !is_handing_over)
+        ties_restrain(r, h);
     r->unfit += f->verdict != FITNESS(FIT);
+    ASSERT(r->unfit == 0 || (judge_may_act(r->env->store) && 2 * r->unfit < r->members));
 }
 
 /* Hosts take the minority's places in this order. */
@@ -221,30 +290,36 @@ enum turn { TURN_UNFIT, TURN_FAULTY, TURN_RECOVERING, TURN_NONE };
 
 static enum turn turn_of(const struct host *h)
 {
-    if (h->next.fault == HOST_CHECK(NONE))
+    if (phase_of(&h->next) == HEALTHY)
         return TURN_NONE;
-    if (h->next.recovering || node_is_drained(h->node))
+    if (phase_of(&h->next) == RECOVERING || node_is_drained(h->node))
         return TURN_RECOVERING;
     return h->stored->verdict != FITNESS(FIT) ? TURN_UNFIT : TURN_FAULTY;
 }
 
 /* A reason may quote a measurement, so its change alone is not stored. */
+static bool differs(const Skep__Fitness *a, const Skep__Fitness *b)
+{
+    if (a->verdict != b->verdict || a->since != b->since)
+        return true;
+    return a->fault != b->fault || a->recovering != b->recovering ||
+           strcmp(a->restraint, b->restraint) != 0;
+}
+
 static void store_verdict_of(const struct round *r, struct host *h, struct store_tx *tx)
 {
     const Skep__Fitness *old = h->stored;
+    const bool is_relapse = old->since != 0 && r->env->wall_ns - old->since < RELAPSE_NS;
     Skep__Fitness *f = &h->next;
     Skep__Node node = *h->node;
 
     if (old->verdict == FITNESS(FIT) && f->verdict != FITNESS(FIT))
-        f->relapses =
-            old->since != 0 && r->env->wall_ns - old->since < FORGIVEN_NS ? old->relapses + 1 : 0;
+        f->relapses = is_relapse ? old->relapses + 1 : 0;
     if (f->verdict != old->verdict && (f->verdict != FITNESS(FIT) || !node_is_drained(&node)))
         f->since = r->env->wall_ns;
-    if (f->verdict == old->verdict && f->fault == old->fault && f->since == old->since &&
-        f->recovering == old->recovering && strcmp(f->restraint, old->restraint) == 0)
-        return;
     node.fitness = f->since != 0 || f->fault != HOST_CHECK(NONE) ? f : NULL;
-    store_tx_update(tx, &node.base, node.meta->version, 0);
+    if (differs(f, old))
+        store_tx_update(tx, &node.base, node.meta->version, 0);
 }
 
 /* ---- the core ---- */
@@ -261,21 +336,20 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
         return j->due_ms;
     list_hosts(&r);
     blame_hosts(&r);
-    remember(j, &r);
+    update_records(j, &r);
     for (size_t i = 0; i < r.count; i++) {
         struct host *h = &r.hosts[i];
+        const uint64_t quiet_ms = env->now_ms - j->records[i].quiet_since_ms;
 
-        find_fault(&r, h, &j->records[i]);
-        /* It needs no heartbeat, or a new leader would find none, and lift every verdict. */
-        if (node_is_ready(h->node) && !node_is_drained(h->node) &&
-            (turn_of(h) >= TURN_RECOVERING || is_only_full(h)) &&
-            r.refuge_count < ARRAY_LEN(r.refuges))
-            r.refuges[r.refuge_count++] = h->node;
+        h->lasting = lasting_check(&r, h, &j->records[i]);
+        take_fault_step(&r, h, &j->records[i], fault_rule(h, quiet_ms, judge_grace_ms(env)));
+        if (can_take_over(h) && r.target_count < ARRAY_LEN(r.targets))
+            r.targets[r.target_count++] = h->node;
     }
     for (enum turn turn = TURN_UNFIT; turn < TURN_NONE; turn++) {
         for (size_t i = 0; i < r.count; i++) {
             if (turn_of(&r.hosts[i]) == turn)
-                give_verdict(&r, &r.hosts[i]);
+                take_verdict_step(&r, &r.hosts[i], verdict_rule(&r, &r.hosts[i]));
         }
     }
     for (size_t i = 0; i < r.count && !store_tx_full(tx); i++)
@@ -299,8 +373,8 @@ static void core_on_event(void *core, const struct store_event *ev)
             j->due_ms = 0;
         if (record == NULL || node_unfit_for_visitors(before) == node_unfit_for_visitors(after))
             return;
-        record->untold = true;
-        j->told_count = 0;
+        record->must_notify = true;
+        j->notified_count = 0;
     } else if (ev->kind == SKEP__KIND__KIND_CLUSTER) {
         const Skep__Cluster *before = (const Skep__Cluster *)ev->before,
                             *after = (const Skep__Cluster *)ev->after;
@@ -308,18 +382,18 @@ static void core_on_event(void *core, const struct store_event *ev)
         if (before->spec->healing == after->spec->healing &&
             before->feature_level == after->feature_level)
             return;
-        j->tells_all = true;
+        j->notifies_all = true;
         j->due_ms = 0;
     }
 }
 
 bool judge_next_changed(struct judge *j, struct id *ret_node)
 {
-    while (j->told_count < j->count) {
-        struct record *record = &j->records[j->told_count++];
+    while (j->notified_count < j->count) {
+        struct record *record = &j->records[j->notified_count++];
 
-        if (record->untold) {
-            record->untold = false;
+        if (record->must_notify) {
+            record->must_notify = false;
             *ret_node = record->id;
             return true;
         }

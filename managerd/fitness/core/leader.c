@@ -64,15 +64,15 @@ const Skep__Node *judge_better_leader(struct judge *j, const struct core_env *en
     const Skep__Node *self = store_node(env->store, leader_id), *better = NULL;
     const Skep__Node *cut = find_cut_host(env, leader_id);
 
-    if (cut == NULL || j->cut_ms == 0)
-        j->cut_ms = cut != NULL ? env->now_ms : 0;
-    if (j->handed_ms != 0 && env->now_ms < j->handed_ms + RETRY_MS)
+    streak_note(&j->cut, cut != NULL, env->now_ms);
+    if (env->now_ms < j->next_handover_ms)
         return NULL;
-    if (cut != NULL && !node_is_ready(cut) && env->now_ms >= j->cut_ms + judge_patience_ms(env))
-        better = find_manager(env, cut->id, j->cut_ms);
+    if (cut != NULL && !node_is_ready(cut) &&
+        streak_has_lasted(j->cut, judge_grace_ms(env), env->now_ms))
+        better = find_manager(env, cut->id, j->cut.since_ms);
     else if (is_cut_off(self))
         better = find_manager(env, cut != NULL ? cut->id : NULL, 0);
     if (better != NULL)
-        j->handed_ms = env->now_ms;
+        j->next_handover_ms = env->now_ms + RETRY_MS;
     return better;
 }

@@ -80,17 +80,17 @@ uint64_t ties_weight(const struct round *r, struct host *h)
     return h->weight;
 }
 
-static bool has_refuge(const struct round *r, const Skep__Service *service)
+static bool has_target(const struct round *r, const Skep__Service *service)
 {
-    for (size_t i = 0; r->env->unschedulable != NULL && i < r->refuge_count; i++) {
+    for (size_t i = 0; r->env->unschedulable != NULL && i < r->target_count; i++) {
         CLEANUP_FREE char *why =
-            r->env->unschedulable(r->env->scheduler_ctx, service, r->refuges[i]);
+            r->env->unschedulable(r->env->scheduler_ctx, service, r->targets[i]);
 
         if (why == NULL &&
-            r->refuges[i]->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
+            r->targets[i]->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
             return true;
     }
-    return r->env->unschedulable == NULL || r->refuge_count == ARRAY_LEN(r->refuges);
+    return r->env->unschedulable == NULL || r->target_count == ARRAY_LEN(r->targets);
 }
 
 static bool mirrors_can_leave(const struct store *s, const Skep__Node *node)
@@ -99,9 +99,10 @@ static bool mirrors_can_leave(const struct store *s, const Skep__Node *node)
         const Skep__MirrorSide *side = mirror_side_on(m, node->id),
                                *second = mirror_standby_side(m);
 
-        if (side != NULL && side != second &&
-            (second == NULL || fitness_ties_mirror(s, m) ||
-             mirror_safety_of(m, node, store_node(s, second->node_id)) != MIRROR_SAFE))
+        if (side == NULL || side == second)
+            continue;
+        if (second == NULL || fitness_ties_mirror(s, m) ||
+            mirror_safety_of(m, node, store_node(s, second->node_id)) != MIRROR_SAFE)
             return false;
     }
     return true;
@@ -198,9 +199,10 @@ static void release_followers(const struct store *s, struct residents all)
         again = false;
         for (size_t i = 0; i < all.count; i++) {
             struct resident *one = all.items[i];
+            const bool is_stateless_replica = one->task->slot != 0 && one->data == TASK_DATA_NONE;
 
-            if (one->stays && one->task->slot != 0 && one->data == TASK_DATA_NONE &&
-                follows_a_leaver(one, all) && may_run_twice(s, one)) {
+            if (one->stays && is_stateless_replica && follows_a_leaver(one, all) &&
+                may_run_twice(s, one)) {
                 one->stays = false;
                 again = true;
             }
@@ -223,7 +225,7 @@ void ties_restrain(const struct round *r, struct host *h)
         } else if (one->task->slot == 0 || one->data == TASK_DATA_ONE_COPY ||
                    !may_run_twice(r->env->store, one)) {
             one->stays = true;
-        } else if (!has_refuge(r, one->service)) {
+        } else if (!has_target(r, one->service)) {
             one->stays = true;
             homeless = reserves(one->service->spec) ? one->service : homeless;
         }
