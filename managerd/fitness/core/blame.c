@@ -52,11 +52,15 @@ static void clear_all(struct round *r, Skep__HostCheck__Kind kind)
         r->hosts[i].blamed[kind] = NULL;
 }
 
-/* An agent that has restarted has forgotten that a check once passed, but the verdict has not. */
+/* A check that has never passed may be meant to fail, as behind a firewall that admits only a CDN.
+ * But no host is meant to lack the whole overlay. And an agent that has restarted has forgotten
+ * that a check once passed, whereas the verdict has not. */
 static bool fails(const Skep__HostCheck *c, const struct host *h)
 {
     if (c->result != CHECK_RESULT(NEVER_PASSED))
         return c->result == CHECK_RESULT(FAILS);
+    if (c->kind == HOST_CHECK(PATH) && h->overlay == OVERLAY_NEVER_WORKED)
+        return true;
     return h->stored->fault == c->kind &&
            symptom_equal(fitness_symptom(h->stored), check_symptom(c));
 }
@@ -70,6 +74,19 @@ static bool blame_own(struct round *r, struct host *from, struct host *to, const
 }
 
 /* ---- paths ---- */
+
+/* A host whose link has always had a small MTU still serves. */
+static bool note_overlay(struct round *r, struct host *from, struct host *to,
+                         const Skep__HostCheck *c)
+{
+    (void)r;
+    if (c->result != CHECK_RESULT(NEVER_PASSED) ||
+        check_symptom(c).cause == SYMPTOM(OVERLAY_LOSES_LARGE))
+        from->overlay = to->overlay = OVERLAY_HAS_WORKED;
+    else if (from->overlay == OVERLAY_UNTESTED)
+        from->overlay = OVERLAY_NEVER_WORKED;
+    return false;
+}
 
 static bool count_path(struct round *r, struct host *from, struct host *to,
                        const Skep__HostCheck *c)
@@ -144,6 +161,7 @@ void blame_hosts(struct round *r)
     (void)each_check(r, HOST_CHECK(DISK), blame_own);
     (void)each_check(r, HOST_CHECK(ENGINE), blame_own);
     (void)each_check(r, HOST_CHECK(PROXY), blame_own);
+    (void)each_check(r, HOST_CHECK(PATH), note_overlay);
     if (each_check(r, HOST_CHECK(PATH), count_path) &&
         each_check(r, HOST_CHECK(PATH), blame_path) &&
         !each_check(r, HOST_CHECK(PATH), joins_sound_hosts))

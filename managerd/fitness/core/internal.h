@@ -40,6 +40,9 @@ struct judge {
     uint64_t next_handover_ms;
 };
 
+/* Until a host tests the overlay itself, it may still be setting its networks up. */
+enum overlay { OVERLAY_UNTESTED, OVERLAY_NEVER_WORKED, OVERLAY_HAS_WORKED };
+
 struct host {
     const Skep__Node *node;
     const Skep__Fitness *stored;    /* never NULL */
@@ -48,6 +51,7 @@ struct host {
     const Skep__HostCheck *blamed[CHECK_KINDS];
     const struct host *peer; /* the other end of the blamed path */
     size_t bad_paths;
+    enum overlay overlay;
     bool is_blamed;                 /* for any kind, and not in maintenance */
     const Skep__HostCheck *lasting; /* the gravest that it has been blamed for long enough */
     uint64_t weight;                /* of what it would have to move; 0: not computed */

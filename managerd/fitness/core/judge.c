@@ -18,6 +18,7 @@ enum {
     ROUND_MS = 500, /* and one more for each host */
     GRACE_MS_MIN = 4000,
     CHECK_MS = 10 * 1000, /* an agent reports a fault within this time, whatever the heartbeat */
+    JOIN_MS = 5 * 1000,   /* more for a new host, of which the others may not have heard yet */
     RETURN_MS = 30 * 1000,
     RETURN_MS_MAX = 32 * 60 * 1000,
 };
@@ -140,8 +141,11 @@ static const Skep__HostCheck *lasting_check(const struct round *r, const struct 
         return NULL;
     for (size_t kind = 0; kind < CHECK_KINDS; kind++) {
         const Skep__HostCheck *c = h->blamed[kind];
+        const bool is_new = kind == HOST_CHECK(PATH) && h->overlay == OVERLAY_NEVER_WORKED &&
+                            h->stored->fault != kind;
+        const uint64_t ms = wait_ms + (is_new ? JOIN_MS : 0);
 
-        if (!streak_has_lasted(record->blamed[kind], wait_ms, r->env->now_ms) || is_masked(h, kind))
+        if (!streak_has_lasted(record->blamed[kind], ms, r->env->now_ms) || is_masked(h, kind))
             continue;
         if (gravest == NULL || check_kind(c->kind)->verdict > check_kind(gravest->kind)->verdict)
             gravest = c;

@@ -68,7 +68,8 @@ struct member {
 
 struct half_host {
     Skep__HostCheck__Kind fault;
-    uint64_t cut; /* a bit for each host that it does not reach */
+    uint64_t cut;         /* a bit for each host that it does not reach */
+    bool never_connected; /* its cut paths have never passed */
     struct arena arena;
     Skep__NodeHealth *health; /* its last heartbeat; NULL: this leader has had none */
     uint64_t heard_ms;

@@ -1,4 +1,4 @@
-/* Lets hosts fail by halves, plays the agents' checks for the product's judge, and checks J1 to J5.
+/* Lets hosts fail by halves, plays the agents' checks for the product's judge, and checks J1 to J6.
  */
 #include "common/message.h"
 #include "common/model/node.h"
@@ -12,6 +12,7 @@ enum {
     BEAT_MS = 1000,
     HEAL_MS = 75 * 1000,
     RETURN_MS = 3600 * 1000,
+    JOIN_MS = 8 * 1000,
     FLAPS = 8,
     FLAP_ON_MS = 10 * 1000,
     FLAP_OFF_MS = 35 * 1000, /* outlasts only the first wait for a return */
@@ -60,6 +61,9 @@ static void beat(struct life *l, unsigned host)
             c->kind = kind;
             c->node_id = (char *)(of_peer ? agent_of(l, to)->node_id : "");
             c->result = fails(l, kind, host, to) ? CHECK_RESULT(FAILS) : CHECK_RESULT(PASSES);
+            if (kind == HOST_CHECK(PATH) &&
+                (h->never_connected || l->unfit.hosts[to].never_connected))
+                c->result = CHECK_RESULT(NEVER_PASSED);
             LIST_ADD(&h->arena, h->health->n_checks, h->health->checks, c);
         }
     }
@@ -112,6 +116,7 @@ static void set_fault(struct life *l, unsigned host, Skep__HostCheck__Kind kind)
         protobuf_c_enum_descriptor_get_value(&skep__host_check__kind__descriptor, (int)kind)->name);
     l->unfit.hosts[host].fault = kind;
     l->unfit.hosts[host].cut = kind == HOST_CHECK(PATH) ? UINT64_MAX : 0;
+    l->unfit.hosts[host].never_connected = false;
     agent_of(l, host)->engine_hangs = kind == HOST_CHECK(ENGINE);
     l->disturbed_ms = l->world.now_ms;
 }
@@ -315,6 +320,27 @@ static void flap(struct life *l, unsigned host, Skep__HostCheck__Kind kind)
     }
 }
 
+/* The overlay has never worked: at first anywhere, and then only on this host, as if it had just
+ * joined behind a firewall. */
+static void never_connect(struct life *l, unsigned host)
+{
+    const Skep__Fitness *f = life_node(l, host)->fitness;
+    const bool is_new = f == NULL || f->fault == HOST_CHECK(NONE);
+
+    life_tell(l, "no path has ever passed");
+    for (unsigned i = 0; i < DISKS_HOSTS; i++)
+        l->unfit.hosts[i].never_connected = true;
+    world_run_ms(&l->world, HEAL_MS);
+    if (l->unfit.verdicts > 0)
+        life_break(l, "J6 everywhere: a host is unfit for what all of them lack");
+    life_tell(l, "now only those of n%u have not", host);
+    for (unsigned i = 0; i < DISKS_HOSTS; i++)
+        l->unfit.hosts[i].never_connected = i == host;
+    world_run_ms(&l->world, JOIN_MS);
+    if (l->unfit.verdicts > 0 && is_new)
+        life_break(l, "J6 join: n%u got no time to connect", host);
+}
+
 void mix_unfit_last(struct life *l)
 {
     if (life_is_broken(l))
@@ -332,6 +358,8 @@ void mix_unfit_last(struct life *l)
     l->unfit.culprit = arena_strdup(&l->arena, life_node(l, host)->id);
     l->unfit.placed = l->unfit.verdicts = 0;
     set_fault(l, host, kind);
+    if (kind == HOST_CHECK(PATH) && life_one_in(l, 2))
+        never_connect(l, host);
     world_run_ms(&l->world, life_roll(l, FLAP_ON_MS));
     if (stops_tasks(kind) && life_one_in(l, 2))
         end_processes(l, host);

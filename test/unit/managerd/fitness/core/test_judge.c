@@ -22,7 +22,7 @@ static struct judge *judge;
 static struct core_ops ops;
 static struct arena arena;
 /* Words of a kind's letter, the testing host and the tested one. "?" before one: it never passed.
- */
+ * "!": it has no result. */
 static const char *failing, *detail, *excuse;
 static uint64_t b_heard_ms; /* 0: now */
 
@@ -38,7 +38,8 @@ static void add_check(Skep__NodeHealth *health, int kind, const char *from, cons
     if (strstr(failing, word + 1) != NULL)
         c->result =
             strstr(failing, word) != NULL ? CHECK_RESULT(NEVER_PASSED) : CHECK_RESULT(FAILS);
-    LIST_ADD(&arena, health->n_checks, health->checks, c);
+    if (strstr(failing, arena_printf(&arena, "!%s", word + 1)) == NULL)
+        LIST_ADD(&arena, health->n_checks, health->checks, c);
 }
 
 static const Skep__NodeHealth *heartbeat(void *ctx, const char *id, uint64_t *ret_heard_ms)
@@ -198,6 +199,41 @@ TEST(a_reboot_does_not_hide_a_known_fault)
     ck_assert_str_eq(after("?Pab ?Pcb", 8), "-T-");
 }
 
+#define C_NEVER_CONNECTED "?Pac ?Pbc ?Pca ?Pcb"
+
+static const char *const never_passed[][3] = {
+    { C_NEVER_CONNECTED, "", "--T" },
+    { C_NEVER_CONNECTED, "TCP is lost in the overlay", "--T" },
+    { C_NEVER_CONNECTED, "overlay packets of 1450 bytes are lost", "---" },
+    { C_NEVER_CONNECTED " ?Pab ?Pba", "", "---" },
+    { "?Pac ?Pca", "", "---" },
+};
+
+TEST_LOOP(a_host_is_unfit_if_only_its_overlay_has_never_worked, 0, ARRAY_LEN(never_passed))
+{
+    detail = never_passed[_i][1];
+    ck_assert_str_eq(after(never_passed[_i][0], 8), "---"); /* it may have just joined */
+    ck_assert_str_eq(after(never_passed[_i][0], 5), never_passed[_i][2]);
+    const uint64_t version = store_version(w.store);
+
+    world_change_leader(&w);
+    ck_assert_str_eq(after(never_passed[_i][0], 120), never_passed[_i][2]);
+    ck_assert_uint_eq(store_version(w.store), version);
+    ck_assert_str_eq(after("", 35), "---");
+}
+
+TEST(a_host_that_has_not_set_up_its_networks_yet_is_not_blamed)
+{
+    ck_assert_str_eq(after("?Pac ?Pbc !Pca !Pcb", 60), "---");
+}
+
+TEST(the_last_neighbour_of_a_host_without_overlay_is_not_blamed)
+{
+    ck_assert_str_eq(after(C_NEVER_CONNECTED, 13), "--T");
+    world_node_connect(&w, "b", false);
+    ck_assert_str_eq(after(C_NEVER_CONNECTED, 60), "--T");
+}
+
 TEST(a_drain_hides_no_fault)
 {
     run_on("b", "web", "task.container.image=stubborn-20 task.container.stop_grace_period=30s");
@@ -221,6 +257,14 @@ TEST(the_loss_of_the_third_host_cures_nothing)
 TEST(a_probe_that_never_passed_does_not_prolong_another_fault)
 {
     detail = "8080";
+    ck_assert_str_eq(after("Nab Ncb", 8), "-V-");
+    detail = "443";
+    ck_assert_str_eq(after("?Nab ?Ncb", 35), "---");
+}
+
+TEST(a_port_does_not_prolong_the_fault_of_one_with_a_similar_number)
+{
+    detail = "8443";
     ck_assert_str_eq(after("Nab Ncb", 8), "-V-");
     detail = "443";
     ck_assert_str_eq(after("?Nab ?Ncb", 35), "---");
