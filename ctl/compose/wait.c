@@ -348,7 +348,7 @@ static int fail(struct waiter *w, const struct watched *x, enum outcome cause, s
     }
     if (t != NULL && task_state(t) == SKEP__TASK_STATE__TASK_REJECTED)
         tell_of_data(w->c, x);
-    if (t != NULL && t->status != NULL && t->status->unhealthy)
+    if (t != NULL && t->status != NULL && t->status->unhealthy && !t->status->awaits_turn)
         outcome = "; it keeps running";
     if (result == OUTCOME_PAUSED)
         outcome = "; its update is paused";

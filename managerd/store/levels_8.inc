@@ -31,7 +31,7 @@
 { FIELD(update_status, "failed_task_id"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(task_status, "mounts_refused"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(task, "was_healthy"), .level = LEVEL_8, .below = LEVEL_OMIT },
-{ FIELD(task_status, "awaits_turn"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(task_status, "awaits_turn"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(task_status, "unconfirmed"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(floating_address, "phase"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(floating_address, "tried"), .level = LEVEL_8, .below = LEVEL_OMIT },

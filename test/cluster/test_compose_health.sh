@@ -1,7 +1,7 @@
 #!/bin/bash
 # Health checks and names in a Compose project: which unhealthy containers are stopped, and who gets traffic.
 # lab: -m 1 -w 2
-# seconds: 200
+# seconds: 260
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/project.sh"
 dir=/run/compose-health/well
@@ -94,6 +94,37 @@ refuses "a migration fails" "migrate did not complete" compose up -d
 refuses "wait does not wait for its dependent" "migrate has failed" in_project timeout 60 ctl compose wait app
 check "wait sees the exit of a container that is never healthy" in_project timeout 60 ctl compose wait sick
 eventually 10 "cp reaches a container that waits for its restart" compose cp compose.yaml crashed:/
+compose down -t 0 >/dev/null
+
+put compose.yaml <<'YAML'
+x-idle: &idle {image: busybox, init: true, restart: always, command: sleep 999}
+services:
+  provider: {<<: *idle, command: sh -c 'touch /tmp/ok; exec httpd -f -h /tmp'}
+  web:
+    <<: *idle
+    command: sh -c 'rm -f /hung; exec sleep 999'
+    healthcheck: {test: "test ! -e /hung && wget -qO- http://provider/ok", interval: 2s, retries: 2, start_period: 1h}
+    deploy: {replicas: 3}
+  rare: {<<: *idle, healthcheck: {test: "true", interval: 1h}, deploy: {placement: {constraints: [node.role==worker]}}}
+YAML
+stopped_are() { [ "$(lab ctl service ps well_web --format '{{.CurrentState}}' | grep -c ^Failed)" = "$1" ]; }
+unhealthy_are() { [ "$(compose ps web --format '{{.Health}}' | grep -c unhealthy)" = "$1" ]; }
+rare_node() { lab ctl service ps -f desired-state=running --format '{{.Node}}' well_rare; }
+check "three replicas depend on a provider" compose up --wait --wait-timeout 90
+inside provider 'rm /tmp/ok'
+eventually 60 "one is restarted when it fails" stopped_are 1
+eventually 60 "the others wait" unhealthy_are 2
+inside provider 'touch /tmp/ok'
+eventually 60 "all are healthy when it is back" health_is web "healthy healthy healthy"
+check "those that waited were not restarted" stopped_are 1
+for i in 1 2 3; do replica $i touch /hung; done
+eventually 120 "replicas that all hang are all restarted" stopped_are 4
+eventually 60 "they are healthy again" health_is web "healthy healthy healthy"
+drained=$(rare_node)
+check "a host is drained" lab ctl node update --availability drain "$drained"
+has_moved() { [ "$(rare_node)" != "$drained" ] && health_is rare healthy; }
+eventually 60 "its task does not wait for an interval of an hour" has_moved
+check "the host is active again" lab ctl node update --availability active "$drained"
 compose down -t 0 >/dev/null
 
 dir=/run/compose-health/boot

@@ -283,6 +283,7 @@ static void take_tasks(struct net_agent *a, const Skep__AssignmentsResponse *res
         ASSERT(a->task_count < NET_RIG_TASKS_MAX);
         (void)snprintf(a->tasks[a->task_count].id, ID_CHARS + 1, "%s", t->id);
         a->tasks[a->task_count].waits_for_delay = resp->tasks[i]->waits_for_delay;
+        a->tasks[a->task_count].spared = resp->tasks[i]->spared;
         if (resp->tasks[i]->spec != NULL && resp->tasks[i]->spec->update != NULL)
             a->tasks[a->task_count].order = resp->tasks[i]->spec->update->order;
         a->tasks[a->task_count++].desired = t->desired_state;

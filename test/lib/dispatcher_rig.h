@@ -23,7 +23,7 @@ struct net_agent {
     struct net_told_task {
         char id[ID_CHARS + 1];
         Skep__TaskState desired;
-        bool waits_for_delay;
+        bool waits_for_delay, spared;
         Skep__UpdateOrder order;
     } * tasks;
     size_t task_count;

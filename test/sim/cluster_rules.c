@@ -6,6 +6,7 @@
 #include "common/message.h"
 #include "common/model/node.h"
 #include "common/model/reason.h"
+#include "common/text.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/fitness.h"
 #include "managerd/model/volume_use.h"
@@ -218,12 +219,32 @@ static int check_attempt(const struct world *w, const Skep__Task *t, struct err 
     return broken(w, e, "O12: an attempt is used although no task ended by itself", t->id);
 }
 
+/* O17: a task is checked early if it follows an evicted one of its version that has served. A
+ * slot's first task never is. With Raft (no tx), the leader may not have known yet. */
+static int check_early(const struct world *w, const Skep__Task *t, struct err *e)
+{
+    struct store_iter it;
+
+    if (t->was_healthy && t->attempt == 1)
+        return broken(w, e, "O17: a first task is checked early", t->id);
+    if (t->was_healthy || t->cause != SKEP__TASK_CAUSE__CAUSE_EVICTED || w->tx == NULL ||
+        level_of_cluster(w->store) < LEVEL_8)
+        return 0;
+    for (const Skep__Task *o = store_service_tasks(w->store, t->service_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (same_slot(o, t) && o->attempt + 1 == t->attempt && o->spec_version == t->spec_version &&
+            o->running_at != 0 && o->running_at < t->status->applied_at - 5 * TEXT_NS_PER_S)
+            return broken(w, e, "O17: a version that was healthy is not checked early", t->id);
+    }
+    return 0;
+}
+
 int cluster_rules_change(const struct world *w, const struct store_event *ev, struct err *e)
 {
     const Skep__Task *from = (const Skep__Task *)ev->before, *to = (const Skep__Task *)ev->after;
 
     if (ev->action == STORE_CREATE && ev->kind == SKEP__KIND__KIND_TASK)
-        return check_attempt(w, to, e);
+        return check_attempt(w, to, e) < 0 ? -ERR_INTERNAL : check_early(w, to, e);
     if (ev->action != STORE_UPDATE)
         return 0;
     if (ev->kind == SKEP__KIND__KIND_SERVICE)

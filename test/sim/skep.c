@@ -183,8 +183,10 @@ static bool skep_settled(struct sim *s, struct err *e)
         (void)err_set(e, ERR_INTERNAL, "SL3: a dead host never becomes Down");
         return false;
     }
+    if (w->sickness.stage == SKEP_SICKNESS_RUNS && !skep_health_settled(w, e))
+        return false;
     return cluster_rules_converged(&w->view, e) == 0 && skep_logins_settled(w, e) &&
-           skep_overload_settled(w, e);
+           skep_overload_settled(w, e) && skep_health_settled(w, e);
 }
 
 /* ---- workload ---- */

@@ -70,6 +70,7 @@ struct skep_container { /* what the engine has; index is its name */
     enum container_phase phase; /* ABSENT: free */
     int32_t exit_code;
     uint32_t starts;
+    bool unhealthy, recovered;
     uint64_t serial;
 };
 
@@ -134,6 +135,14 @@ struct skep_overload { /* of a cluster that has converged */
     uint64_t down_by_us;
 };
 
+struct skep_sickness { /* of all replicas of a service, in a cluster that has converged */
+    enum { SKEP_SICKNESS_DUE, SKEP_SICKNESS_RUNS, SKEP_SICKNESS_OVER } stage;
+    char service_id[ID_CHARS + 1];
+    uint32_t replicas, stopped;
+    uint64_t cured_at_us; /* 0: they hang for good */
+    bool disturbed;       /* an agent has been without a leader */
+};
+
 struct skep {
     struct sim *s;
     struct prng prng, agent_prng, slow_prng;
@@ -154,6 +163,7 @@ struct skep {
     struct skep_unread *unread[SIM_NODES_MAX]; /* calls that have arrived, the oldest first */
     uint64_t elected_us[SIM_NODES_MAX];
     struct skep_overload overload;
+    struct skep_sickness sickness;
     struct arena arena; /* one event */
 };
 
@@ -234,6 +244,10 @@ void skep_overload_change(struct skep *w, const struct store_event *ev);
 bool skep_overload_runs(struct skep *w);
 /* Tells whether a seed whose tasks have converged is over. Begins the overload if one is due. */
 bool skep_overload_settled(struct skep *w, struct err *e);
+/* skep_health.c: the rules HC1 to HC3. */
+/* Tells whether a seed that is over otherwise may end. Begins the sickness if one is due. */
+bool skep_health_settled(struct skep *w, struct err *e);
+void skep_health_check_stop(struct skep *w);
 /* skep.c */
 /* Returns the leading manager with the highest term, or -1. */
 int skep_leader(const struct skep *w);

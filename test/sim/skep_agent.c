@@ -78,6 +78,8 @@ void skep_agent_feed(struct skep_agent *a, struct task_entry *en, const struct t
         task_table_inputs(&a->table, en, !session_has_leader(&a->session, now_ms(a)), false);
 
     task_step(&en->task, &in, &ev, &fx);
+    if (in.leaderless && en->task.container.health == HEALTH_UNHEALTHY)
+        skep_of(a->s)->sickness.disturbed = true;
     skep_lease_track(a, en);
     if (was_leaving && !task_entry_is_leaving(en))
         arm(a, now_ms(a));

@@ -81,6 +81,7 @@ static const char *start(struct skep_agent *a, struct skep_container *c)
     skep_lease_name_place(c, task_table_find(&a->table, c->task_id));
     skep_lease_check_start(a, c);
     c->phase = CONTAINER_RUNNING;
+    c->unhealthy = false;
     plan_exit(a, c);
     return NULL;
 }
@@ -118,6 +119,8 @@ static const char *carry_out(struct skep_agent *a, enum task_op op, const char *
     case TASK_OP_STOP:
     case TASK_OP_KILL:
         if (c != NULL && c->phase == CONTAINER_RUNNING) {
+            if (c->unhealthy)
+                skep_health_check_stop(skep_of(a->s));
             c->phase = CONTAINER_EXITED;
             c->exit_code = 143;
         }
@@ -143,6 +146,7 @@ static struct container_facts facts_of(struct skep_agent *a, const char *task_id
         return facts;
     facts.phase = c->phase;
     facts.exit_code = c->exit_code;
+    facts.health = c->unhealthy ? HEALTH_UNHEALTHY : c->recovered ? HEALTH_HEALTHY : HEALTH_NONE;
     (void)snprintf(facts.id, sizeof(facts.id), "%u-%llu", a->index, (unsigned long long)c->serial);
     return facts;
 }

@@ -223,6 +223,7 @@ struct health_log container_health_log(const json_t *container)
     const json_t *check = docker_json_get(docker_json_get(container, "Config"), "Healthcheck");
     const json_t *health = docker_json_get(docker_json_get(container, "State"), "Health");
     const json_t *results = docker_json_get(health, "Log");
+    const json_t *test = docker_json_get(check, "Test");
     size_t count = json_array_size(results);
     struct health_log log = {
         .interval_ns = positive_or(check, "Interval", DEFAULT_CHECK_S * TEXT_NS_PER_S),
@@ -235,6 +236,9 @@ struct health_log container_health_log(const json_t *container)
         .streak = (uint32_t)positive_or(health, "FailingStreak", 0),
     };
 
+    for (size_t i = 0; i < json_array_size(test); i++)
+        log.kills |= json_is_string(json_array_get(test, i)) &&
+                     strstr(json_string_value(json_array_get(test, i)), "kill") != NULL;
     for (size_t i = count - MIN(count, (size_t)HEALTH_RESULTS_MAX); i < count; i++) {
         const json_t *o = json_array_get(results, i);
         struct health_result r = { .failed = docker_json_int(o, "ExitCode") != 0 };

@@ -36,6 +36,7 @@ struct health_log {
     int64_t interval_ns, timeout_ns;
     int64_t start_period_ns, start_interval_ns; /* 0 = not set */
     bool has_interval;                          /* the spec or the image sets it */
+    bool kills;                                 /* its command has that word, as in `|| kill 1` */
     bool undecided; /* no check has passed yet, and too few have failed */
     uint32_t retries;
     uint32_t streak; /* failures in a row */

@@ -28,12 +28,15 @@ void task_health_init(struct task_health *h, const Skep__TaskAssignment *a)
         h->writes_data = mounts_data(a->spec->task->container);
     }
     h->is_new = h->compose && a->task->cause == SKEP__TASK_CAUSE__CAUSE_CREATED && !a->in_update;
+    h->was_healthy = a->task->was_healthy;
     if (reported == NULL)
         return;
-    h->failing = h->provisional = reported->unhealthy;
+    h->failing = reported->unhealthy;
+    h->awaits_turn = reported->awaits_turn;
+    h->provisional = h->failing && !h->awaits_turn;
     h->unconfirmed = task_is_provisional(a->task);
     h->unproven = reported->last_resort && !h->unconfirmed;
-    if ((h->compose || h->start_interval_ns > 0) &&
+    if ((h->compose || h->was_healthy || h->start_interval_ns > 0) &&
         reported->state == SKEP__TASK_STATE__TASK_RUNNING && reported->container != NULL) {
         h->passed_at_ns = reported->timestamp;
         h->passed_start_ns = reported->container->started_at;
@@ -43,16 +46,16 @@ void task_health_init(struct task_health *h, const Skep__TaskAssignment *a)
 bool task_health_stops(const struct task_health *h, bool is_running, bool comes_back)
 {
     /* A slow starter may pass an early check before its real work begins. */
-    bool was_healthy = is_running && !h->provisional;
+    bool has_passed = is_running && !h->provisional;
 
     if (h->action != SKEP__UNHEALTHY_ACTION__UNHEALTHY_DEFAULT)
         return h->action == SKEP__UNHEALTHY_ACTION__UNHEALTHY_RESTART;
-    return !h->compose || (was_healthy && comes_back && !h->writes_data);
+    return !h->compose || (has_passed && comes_back && !h->writes_data);
 }
 
 static bool is_asked_for(const struct task_health *h, const struct container_facts *c)
 {
-    return h->hurried || h->start_interval_ns > 0 ||
+    return h->hurried || h->start_interval_ns > 0 || (h->was_healthy && !c->checks.kills) ||
            (h->compose && c->checks.start_interval_ns > 0);
 }
 

@@ -19,12 +19,14 @@ struct task_health {
     Skep__UnhealthyAction action;
     bool compose;
     bool writes_data;
-    bool failing;  /* the container is unhealthy, and is left running */
-    bool frozen;   /* a pause could not be ended */
-    bool unproven; /* its process runs, but it is not healthy */
+    bool failing;     /* the container is unhealthy, and is left running */
+    bool frozen;      /* a pause could not be ended */
+    bool unproven;    /* its process runs, but it is not healthy */
+    bool awaits_turn; /* it is failing, and is stopped once the leader no longer spares it */
 
     /* early checks (early.h) */
     bool is_new;      /* it is a project's task that replaces none, and no update judges it */
+    bool was_healthy; /* as in its Task */
     bool hurried;     /* a command cannot wait for the engine's check */
     bool unconfirmed; /* it has passed only an early check that nobody asked for */
     bool provisional; /* the engine has not called this process healthy yet */

@@ -121,15 +121,15 @@ static void finish_exited(struct task *t)
 {
     const struct container_facts *c = &t->container;
     const char *cause = c->error;
+    bool only_reported = t->health.failing && !t->health.awaits_turn;
     char unhealthy[sizeof(UNHEALTHY_TEXT) + 2 + sizeof(c->error)];
 
     if (t->state < SKEP__TASK_STATE__TASK_STARTING) /* adopted: it was started, so it failed */
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
-    if (t->health.failing && !c->start_failed)
+    if (only_reported && !c->start_failed)
         cause = ""; /* the check's output is not why it ended */
     t->reason = REASON(EXITED);
-    if (t->unhealthy ||
-        (c->health == HEALTH_UNHEALTHY && c->exit_code != 0 && !t->health.failing)) {
+    if (t->unhealthy || (c->health == HEALTH_UNHEALTHY && c->exit_code != 0 && !only_reported)) {
         plain_format(unhealthy, sizeof(unhealthy), UNHEALTHY_TEXT "%s%s",
                      cause[0] == '\0' ? "" : ": ", cause);
         cause = unhealthy;
@@ -183,8 +183,8 @@ static bool is_last_resort(const struct task *t)
 {
     if (t->listening.pid != 0 || t->ports.awaited.count > 0)
         return t->state == SKEP__TASK_STATE__TASK_STARTING && !waits_at_gate(t);
-    return !task_is_terminal(t->state) && t->health.compose &&
-           (t->health.unproven || (t->health.unconfirmed && !t->unhealthy)) && !task_is_unready(t);
+    return !task_is_terminal(t->state) && t->health.compose && !t->unhealthy &&
+           (t->health.unproven || t->health.unconfirmed) && !task_is_unready(t);
 }
 
 /* An unhealthy task with routes leaves the proxies before it is stopped, as any other does. */
@@ -201,33 +201,8 @@ void task_reported_flags(const struct task *t, Skep__TaskStatus *status)
     status->unready = task_is_unready(t) || is_withdrawn(t) ||
                       (status->unhealthy && t->state == SKEP__TASK_STATE__TASK_RUNNING);
     status->last_resort = is_last_resort(t);
-}
-
-Skep__Reason task_reported_error(const struct task *t, char ret[TASK_ERROR_BYTES_MAX])
-{
-    if (t->health.frozen && !task_is_terminal(t->state)) {
-        plain_format(ret, TASK_ERROR_BYTES_MAX, HEALTH_FROZEN_ERROR);
-        return REASON(FROZEN);
-    }
-    const char *why = t->vanished ? "its process ended while the engine hung" : t->readiness.reason;
-
-    if (t->error[0] == '\0' && task_is_unready(t) && why[0] != '\0') {
-        plain_format(ret, TASK_ERROR_BYTES_MAX, "not ready: %s", why);
-        return REASON(NOT_READY);
-    }
-    if (t->error[0] == '\0' && !task_is_terminal(t->state) &&
-        listening_explain(&t->listening, ret, TASK_ERROR_BYTES_MAX))
-        return REASON(NOT_READY);
-    if (t->error[0] == '\0' && !task_is_terminal(t->state) && open_ports_overdue(&t->ports) != 0) {
-        plain_format(ret, TASK_ERROR_BYTES_MAX,
-                     "not ready: its predecessor's port %u is not open yet",
-                     open_ports_overdue(&t->ports));
-        return REASON(NOT_READY);
-    }
-    plain_format(ret, TASK_ERROR_BYTES_MAX, "%s", t->error);
-    if (t->error[0] == '\0')
-        return REASON(NONE);
-    return t->evicted && task_is_terminal(t->state) ? REASON(EVICTED) : t->reason;
+    status->awaits_turn = lives && t->health.awaits_turn;
+    status->unconfirmed = t->health.unconfirmed;
 }
 
 static enum task_op op_stop(const struct task *t, const struct task_inputs *in)
@@ -362,10 +337,13 @@ static enum task_op next_when_running(struct task *t, const struct task_inputs *
         move_to(t, SKEP__TASK_STATE__TASK_STARTING);
     if (waits_at_gate(t)) /* what a health check finds there means nothing */
         return t->desired >= SKEP__TASK_STATE__TASK_RUNNING ? TASK_OP_ATTACH : TASK_OP_NONE;
-    if (t->unhealthy || (t->container.health == HEALTH_UNHEALTHY && stops_if_unhealthy(t))) {
-        t->unhealthy = true;
+    bool condemned = t->container.health == HEALTH_UNHEALTHY && stops_if_unhealthy(t);
+
+    t->unhealthy |=
+        condemned && (t->state != SKEP__TASK_STATE__TASK_RUNNING || !in->spared || in->leaderless);
+    if (t->unhealthy)
         return op_stop(t, in);
-    }
+    t->health.awaits_turn = condemned;
     if (t->state == SKEP__TASK_STATE__TASK_STARTING && t->reason == REASON(RETRYING))
         t->error[0] = '\0'; /* the start has succeeded, but its health check may take long */
     note_health(t);
@@ -517,11 +495,11 @@ static void start_without_leader(struct task *t, const struct task_inputs *in, u
     readiness_restart(&t->readiness);
     t->engine_lost = end.evicted; /* the old exit stays an eviction if the start gets lost */
     t->attached = t->unhealthy = t->stop_failed = t->evicted = false;
-    t->health.failing = t->health.unproven = false;
+    t->health.failing = t->health.unproven = t->health.awaits_turn = false;
     t->stop_at_ms = t->requests_until_ms = t->ended_ms = 0;
 }
 
-/* Notes when the task became ready or ended, and asks for a timer if it may start by itself. */
+/* Notes when the task became ready or ended. Asks for a timer if it may start or stop alone. */
 static void plan_own_start(struct task *t, const struct task_inputs *in, Skep__TaskState before,
                            uint64_t now_ms)
 {
@@ -529,11 +507,12 @@ static void plan_own_start(struct task *t, const struct task_inputs *in, Skep__T
         t->ready_ms = now_ms;
     if (task_is_terminal(t->state) && !task_is_terminal(before))
         t->ended_ms = now_ms;
-    uint64_t at_ms = own_start_ms(t, in);
+    bool waits = t->health.awaits_turn && task_can_be_checked(t);
+    uint64_t at_ms = waits ? now_ms : own_start_ms(t, in);
 
     if (at_ms == 0 || t->op != TASK_OP_NONE || t->retry_at_ms != 0)
         return;
-    t->wait = TASK_WAIT_OWN_START;
+    t->wait = TASK_WAIT_LEADER;
     t->retry_at_ms = at_ms > now_ms ? at_ms : now_ms + TASK_LEADER_MS;
 }
 
@@ -671,10 +650,9 @@ static void on_event(struct task *t, const struct task_event *ev)
 {
     switch (ev->type) {
     case TASK_EV_DESIRED:
-        if (ev->desired > t->desired) {
-            t->desired = ev->desired;
+        if (ev->desired > t->desired || t->wait == TASK_WAIT_LEADER)
             t->retry_at_ms = 0;
-        }
+        t->desired = MAX(t->desired, ev->desired);
         break;
     case TASK_EV_UNASSIGNED:
         t->unassigned = true;
@@ -763,7 +741,7 @@ void task_step(struct task *t, const struct task_inputs *in, const struct task_e
     ASSERT(task_invariants(t));
     memcpy(error_before, t->error, sizeof(error_before));
     bool was_unready = task_is_unready(t), was_last_resort = is_last_resort(t);
-    bool was_withdrawn = is_withdrawn(t);
+    bool was_withdrawn = is_withdrawn(t), awaited_turn = t->health.awaits_turn;
     bool news = take_check(t, ev);
 
     on_event(t, ev);
@@ -784,7 +762,7 @@ void task_step(struct task *t, const struct task_inputs *in, const struct task_e
     plan_own_start(t, in, before, ev->now_ms);
     fx.gone = t->unassigned && t->removed;
     news = news || was_unready != task_is_unready(t) || was_last_resort != is_last_resort(t) ||
-           was_withdrawn != is_withdrawn(t);
+           was_withdrawn != is_withdrawn(t) || awaited_turn != t->health.awaits_turn;
     fx.report =
         !t->unassigned && (news || t->state != before || strcmp(t->error, error_before) != 0);
     if (!t->unassigned && awaits_health(t) && !t->start_reported)

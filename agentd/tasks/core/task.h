@@ -61,7 +61,7 @@ const char *task_op_str(enum task_op op);
 const char *task_message_of(Skep__TaskState state);
 
 enum task_result { TASK_RESULT_OK, TASK_RESULT_RETRY, TASK_RESULT_FATAL };
-enum task_wait { TASK_WAIT_TIME, TASK_WAIT_NETWORKS, TASK_WAIT_OWN_START };
+enum task_wait { TASK_WAIT_TIME, TASK_WAIT_NETWORKS, TASK_WAIT_LEADER };
 
 /* The state of a task's lease (lease.h). */
 enum task_lease {
@@ -111,8 +111,8 @@ struct task_inputs {
     bool place_taken;        /* task_table_place_taken() */
     bool leaderless;         /* the agent has no session */
     bool host_stops;         /* as in its table */
-    bool waits_for_delay;    /* as in its assignment, like the next two */
-    bool watches_ports, is_relieved;
+    bool waits_for_delay;    /* as in its assignment, like the next three */
+    bool watches_ports, is_relieved, spared;
     bool has_requests; /* read only if task_asks_for_requests() */
 };
 
@@ -189,7 +189,7 @@ bool task_can_be_checked(const struct task *t);
 bool task_needs_checks(const struct task *t);
 /* Tells whether the task has not ended, and is out of service: it is not ready, or has vanished. */
 bool task_is_unready(const struct task *t);
-/* Sets unready, unhealthy and last_resort. */
+/* Sets unready, unhealthy, last_resort, awaits_turn and unconfirmed. */
 void task_reported_flags(const struct task *t, Skep__TaskStatus *status);
 /* Writes the error that the managers are told: the task's own, or else why it is not ready.
  * Returns its reason. */

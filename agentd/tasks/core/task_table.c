@@ -281,6 +281,7 @@ struct task_inputs task_table_inputs(const struct task_table *r, const struct ta
         .waits_for_delay = en->assignment != NULL && en->assignment->waits_for_delay,
         .watches_ports = en->assignment != NULL && en->assignment->watches_ports,
         .is_relieved = en->assignment != NULL && en->assignment->is_relieved,
+        .spared = en->assignment != NULL && en->assignment->spared,
         .has_requests = has_requests,
     };
 }
@@ -413,6 +414,7 @@ static bool status_known(const struct task_entry *en, const Skep__TaskStatus *s)
     task_reported_error(t, error);
     return s != NULL && s->state == t->state && strcmp(s->error, error) == 0 &&
            s->unready == flags.unready && s->last_resort == flags.last_resort &&
+           s->awaits_turn == flags.awaits_turn &&
            s->n_closed_ports == listening_closed(&t->listening, closed) &&
            s->n_open_ports == t->ports.open.count && (en->mounted == NULL || s->n_volumes > 0) &&
            s->container != NULL && strcmp(s->container->container_id, t->container.id) == 0 &&
@@ -470,6 +472,7 @@ static void apply_tasks(struct task_table *r, const Skep__AssignmentsResponse *r
         whole.task = resp->tasks[i]->task;
         whole.waits_for_delay = resp->tasks[i]->waits_for_delay;
         whole.is_relieved = resp->tasks[i]->is_relieved;
+        whole.spared = resp->tasks[i]->spared;
         whole.n_volumes = resp->tasks[i]->n_volumes;
         whole.volumes = resp->tasks[i]->volumes;
         whole.as_before = false;

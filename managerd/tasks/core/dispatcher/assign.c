@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/model/reason.h"
+#include "common/model/service.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_identity.h"
@@ -259,6 +260,12 @@ static bool is_relieved(const struct store *s, const Skep__Task *t)
     return false;
 }
 
+bool assign_spares(const Skep__Service *service)
+{
+    return service != NULL && !service_is_job(service->spec) &&
+           !service_has_one_replica(service->spec);
+}
+
 /* A task that is told of a mirror ends when that leaves the host, which only one with data should.
  * The client's guess is about the image alone. */
 static bool may_have_data(const Skep__Service *service)
@@ -331,6 +338,8 @@ static bool answer_task(struct session *s, struct assignments *an, const Skep__T
 
     as->task = (Skep__Task *)t;
     as->waits_for_delay = waits_for_delay(an->env->store, t);
+    as->spared =
+        assign_spares(store_service(an->env->store, t->service_id)) && !known_has(an->turns, t->id);
     as->is_relieved = t->status->n_open_ports > 0 && is_relieved(an->env->store, t);
     if (store_count(an->env->store, SKEP__KIND__KIND_VOLUME) > 0 ||
         store_count(an->env->store, SKEP__KIND__KIND_MIRROR) > 0)
@@ -408,7 +417,9 @@ static void answer_changes(struct session *s, struct assignments *an)
 void assign_answer(const struct dispatcher *d, struct session *s, const struct core_env *env,
                    struct arena *a, Skep__AssignmentsResponse *ret)
 {
-    struct assignments an = { .arena = a, .env = env, .out = ret, .login_before = "" };
+    struct assignments an = {
+        .turns = d->turns, .arena = a, .env = env, .out = ret, .login_before = ""
+    };
 
     skep__assignments_response__init(ret);
     if (s->incomplete)

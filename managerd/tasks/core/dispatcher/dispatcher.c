@@ -37,6 +37,8 @@ static void dispatcher_stop(void *core)
     known_clear(&d->left);
     known_clear(&d->measured);
     known_clear(&d->unheard);
+    known_clear(&d->ailing);
+    known_clear(&d->turns);
     report_queue_clear(d, &d->waiting);
     report_queue_clear(d, &d->flying);
     report_queue_clear(d, &d->done);
@@ -93,6 +95,7 @@ static void dispatcher_load_task(void *core, const struct store *s, const Skep__
 
     (void)s;
     events_apply(core, &ev);
+    turns_note(core, &ev);
 }
 
 static void dispatcher_on_event(void *core, const struct store_event *ev)
@@ -101,6 +104,7 @@ static void dispatcher_on_event(void *core, const struct store_event *ev)
 
     events_apply(d, ev); /* first: it knows what is held back */
     route_table_note(&d->routes, ev);
+    turns_note(d, ev);
     if (ev->kind == SKEP__KIND__KIND_TASK)
         assign_mark(d, ev);
     if (ev->kind == SKEP__KIND__KIND_PROJECT && ev->action == STORE_CREATE)
@@ -165,6 +169,7 @@ static uint64_t dispatcher_run(void *core, const struct core_env *env, struct st
     if (env->now_ms >= d->next_scan_ms) {
         node_scan(d, env);
         events_expire(d, env->wall_ns);
+        turns_give(d, env);
         uint64_t interval_ms =
             d->open_count > DISPATCHER_GATHER_NODES ? 2 * SCAN_INTERVAL_MS : SCAN_INTERVAL_MS;
         d->next_scan_ms = env->now_ms + (d->late_count > 0 ? LATE_SCAN_MS : interval_ms);

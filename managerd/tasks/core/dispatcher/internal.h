@@ -175,6 +175,8 @@ struct dispatcher {
     struct known_id *left;     /* nodes that have left the swarm and are still in the store */
     struct known_id *unheard;  /* nodes whose place is so */
     struct known_id *measured; /* services, each the head of a struct service_time */
+    struct known_id *ailing;   /* services with a task that awaits its turn */
+    struct known_id *turns;    /* tasks that have got it */
     struct report_queue waiting, flying, done;
     size_t report_count;
     uint64_t next_scan_ms, next_orphan_ms;
@@ -240,6 +242,7 @@ struct session *session_check(struct dispatcher *d, const struct dispatcher_call
 uint64_t heartbeat_period_ms(const struct core_env *env);
 
 /* assign.c */
+bool assign_spares(const Skep__Service *service);
 void assign_mark(struct dispatcher *d, const struct store_event *ev);
 /* Has the agents look at the ports of the tasks that a newly protected project has already. */
 void assign_note_protection(struct dispatcher *d, const Skep__Project *project);
@@ -258,6 +261,7 @@ void assign_answer(const struct dispatcher *d, struct session *s, const struct c
 
 /* An answer in the making. */
 struct assignments {
+    struct known_id *turns; /* the dispatcher's */
     struct arena *arena;
     const struct core_env *env;
     Skep__AssignmentsResponse *out;
@@ -288,6 +292,10 @@ void logins_add(const char *auth, Skep__TaskAssignment *as);
 bool logins_expire(const struct store *s, const Skep__Task *before, const Skep__Task *after);
 /* Marks the tasks whose login differs between two versions of the cluster. */
 void logins_mark(struct dispatcher *d, const Skep__Cluster *before, const Skep__Cluster *after);
+
+/* turns.c */
+void turns_note(struct dispatcher *d, const struct store_event *ev);
+void turns_give(struct dispatcher *d, const struct core_env *env);
 
 /* unheard.c */
 /* Tells whether the tasks of a DISCONNECTED or DOWN node may still serve. was: the last answer. */

@@ -199,6 +199,20 @@ TEST(a_dead_container_cannot_be_started_again)
     ck_assert(f.phase == CONTAINER_EXITED && f.start_failed);
 }
 
+TEST_LOOP(inspect_tells_whether_a_check_kills, 0, 2)
+{
+    struct engine_response r =
+        answer(200, _i == 0 ? "{\"Id\":\"" ID "\",\"State\":{\"Status\":\"running\"},\"Config\":{"
+                              "\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",7,\"ping || exit 1\"]}}}"
+                            : "{\"Id\":\"" ID "\",\"State\":{\"Status\":\"running\"},\"Config\":{"
+                              "\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"ping || kill 1\"]}}}");
+    struct container_facts f;
+    struct container_identity who;
+
+    ck_assert_int_eq(container_parse_inspect(&r, ID, &f, &who, NULL), 0);
+    ck_assert_int_eq(f.checks.kills, _i);
+}
+
 TEST(unhealthy_says_why)
 {
     static const char *const outputs[][2] = {

@@ -1,4 +1,6 @@
-/* Early health checks: their pace, and what a pass means for the task machine. */
+/* Early health checks: their pace, and what a pass means for the task machine. Restarts in turn. */
+#include <string.h>
+
 #include "agentd/tasks/core/early.h"
 #include "agentd/tasks/core/task.h"
 #include "common/text.h"
@@ -10,15 +12,18 @@
 #define BEGIN (1000 * S)
 
 static struct task t;
-static const struct task_inputs inputs;
+static struct task_inputs inputs;
 static struct container_facts facts;
 static Skep__TaskCause cause;
-static bool in_update;
+static bool in_update, was_healthy, reported;
+static uint64_t now_ms;
 
 static void setup(void)
 {
     cause = SKEP__TASK_CAUSE__CAUSE_CREATED;
-    in_update = false;
+    in_update = was_healthy = false;
+    inputs = (struct task_inputs){ 0 };
+    now_ms = 1000;
     facts = (struct container_facts){
         .phase = CONTAINER_RUNNING,
         .id = "c1",
@@ -35,8 +40,9 @@ static enum task_op feed(struct task_event ev)
 {
     struct task_effects fx;
 
-    ev.now_ms = 1000;
+    ev.now_ms = now_ms;
     task_step(&t, &inputs, &ev, &fx);
+    reported = fx.report;
     return fx.op;
 }
 
@@ -55,6 +61,7 @@ static enum task_op adopt(const char *settings, Skep__TaskStatus *known)
 
     task.status = known;
     task.cause = cause;
+    task.was_healthy = was_healthy;
     assignment.task = &task;
     assignment.in_update = in_update;
     assignment.spec = spec_service(&a, "web", "task.restart.delay=5s");
@@ -78,7 +85,7 @@ static Skep__TaskStatus flags(void)
     return status;
 }
 
-static void restart_agent(void)
+static void restart_agent_of(const char *settings)
 {
     Skep__ContainerStatus container = SKEP__CONTAINER_STATUS__INIT;
     Skep__TaskStatus known = flags();
@@ -87,7 +94,12 @@ static void restart_agent(void)
     known.container = &container;
     known.state = t.state;
     known.timestamp = BEGIN + 40 * S;
-    ck_assert_int_eq(adopt(SPEC_OF_PROJECT, &known), TASK_OP_NONE);
+    ck_assert_int_eq(adopt(settings, &known), TASK_OP_NONE);
+}
+
+static void restart_agent(void)
+{
+    restart_agent_of(SPEC_OF_PROJECT);
 }
 
 static void engine_decides(enum container_health health)
@@ -252,4 +264,96 @@ TEST(frequent_checks_in_the_start_period_do_not_use_the_retries_up_sooner)
     ck_assert(!flags().unhealthy);
     engine_fails_at(70);
     ck_assert(flags().unhealthy);
+}
+
+static const char *const kinds[] = { "", SPEC_OF_PROJECT };
+
+TEST_LOOP(a_version_that_was_healthy_is_checked_early_and_its_pass_counts, 0, ARRAY_LEN(kinds))
+{
+    cause = SKEP__TASK_CAUSE__CAUSE_EVICTED;
+    facts.checks.has_interval = was_healthy = facts.checks.kills = true;
+    ck_assert(!is_checked_early(kinds[_i]));
+    facts.checks.kills = false;
+    ck_assert(is_checked_early(kinds[_i]));
+    pass();
+    ck_assert(t.state == STATE(RUNNING) && !flags().last_resort && !flags().unconfirmed);
+    restart_agent_of(kinds[_i]);
+    ck_assert(!task_health_wants_check(&t.health, &facts));
+}
+
+static void exit_with(int32_t code)
+{
+    facts.phase = CONTAINER_EXITED;
+    facts.exit_code = code;
+    (void)(t.op != TASK_OP_NONE ? feed((struct task_event){ .type = TASK_EV_DONE, .facts = &facts })
+                                : look());
+}
+
+TEST(a_task_that_ends_after_a_provisional_pass_says_so)
+{
+    (void)adopt(SPEC_OF_PROJECT, NULL);
+    pass();
+    exit_with(1);
+    ck_assert(t.state == STATE(FAILED) && flags().unconfirmed);
+}
+
+/* ---- restarts in turn ---- */
+
+static enum task_op sicken(const char *settings)
+{
+    engine_decides(HEALTH_HEALTHY);
+    (void)adopt(settings, NULL);
+    engine_decides(HEALTH_UNHEALTHY);
+    memcpy(facts.error, "no database", sizeof("no database"));
+    return look();
+}
+
+TEST_LOOP(a_spared_task_is_stopped_when_it_gets_its_turn, 0, ARRAY_LEN(kinds))
+{
+    inputs.spared = true;
+    ck_assert_int_eq(sicken(kinds[_i]), TASK_OP_NONE);
+    ck_assert(reported && flags().awaits_turn && flags().unhealthy && flags().unready);
+    ck_assert_int_eq(flags().last_resort, _i == 1);
+    restart_agent_of(kinds[_i]);
+    ck_assert(flags().awaits_turn);
+    inputs.spared = false;
+    ck_assert_int_eq(
+        feed((struct task_event){ .type = TASK_EV_DESIRED, .desired = STATE(RUNNING) }),
+        TASK_OP_STOP);
+    ck_assert(flags().awaits_turn && !flags().last_resort);
+    exit_with(143);
+    ck_assert_str_eq(t.error,
+                     "task: non-zero exit (143): dockerexec: unhealthy container: no database");
+    ck_assert(!flags().awaits_turn);
+}
+
+TEST_LOOP(a_spared_task_that_recovers_serves_again, 0, ARRAY_LEN(kinds))
+{
+    inputs.spared = true;
+    (void)sicken(kinds[_i]);
+    engine_decides(HEALTH_HEALTHY);
+    ck_assert_int_eq(look(), TASK_OP_NONE);
+    ck_assert(reported && !flags().awaits_turn && !flags().unready && t.error[0] == '\0');
+    ck_assert_uint_eq(t.retry_at_ms, 0);
+}
+
+TEST(no_task_waits_for_its_turn_without_a_leader)
+{
+    inputs.spared = inputs.leaderless = true;
+    ck_assert_int_eq(sicken(""), TASK_OP_STOP);
+    inputs.leaderless = false;
+    ck_assert_int_eq(sicken(""), TASK_OP_NONE);
+    inputs.leaderless = true;
+    ck_assert_uint_gt(t.retry_at_ms, now_ms);
+    now_ms = t.retry_at_ms;
+    ck_assert_int_eq(feed((struct task_event){ .type = TASK_EV_TIMER }), TASK_OP_STOP);
+}
+
+TEST(a_task_that_never_served_or_is_only_reported_takes_no_turn)
+{
+    inputs.spared = true;
+    engine_decides(HEALTH_UNHEALTHY);
+    ck_assert_int_eq(adopt("", NULL), TASK_OP_STOP);
+    ck_assert_int_eq(sicken("task.container.on_unhealthy=UNHEALTHY_REPORT"), TASK_OP_NONE);
+    ck_assert(flags().unhealthy && !flags().awaits_turn);
 }

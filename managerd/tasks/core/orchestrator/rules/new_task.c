@@ -1,4 +1,5 @@
 /* Creates a task, and lets each rule that concerns new tasks adjust it. */
+#include "common/text.h"
 #include "managerd/model/failed_start.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
@@ -19,6 +20,30 @@ static void await_ports(const struct pass *p, Skep__Task *t)
 
     t->n_awaited_ports = knows ? from->status->n_open_ports : from->n_awaited_ports;
     t->awaited_ports = knows ? from->status->open_ports : from->awaited_ports;
+}
+
+/* Tells whether t starts a version again that has been healthy in its slot, and no operator has
+ * asked for that. In a crash loop, an early pass would only come before the next crash. */
+static bool was_healthy(struct pass *p, const struct slot *s, const Skep__Task *t)
+{
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED
+            ? !service_in_rollback(p->service)
+            : t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED && !t->resumes && s->node_id == NULL)
+        return false;
+    for (size_t i = s->task_count; i-- > 0;) {
+        const Skep__Task *u = s->tasks[i];
+        bool passed = u->running_at != 0 && !u->status->unconfirmed && !task_is_provisional(u);
+
+        if (!service_task_same_body(p, u))
+            continue;
+        if (t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && !t->resumes)
+            return passed && (u->cause != t->cause ||
+                              pass_lasted(p, u->running_at, u->status->applied_at,
+                                          ORCHESTRATOR_BACKOFF_MAX_MS * TEXT_NS_PER_MS));
+        if (passed || u->was_healthy)
+            return true;
+    }
+    return false;
 }
 
 static void create_task(struct pass *p, struct slot *s, const struct task_plan *plan)
@@ -58,6 +83,7 @@ static void create_task(struct pass *p, struct slot *s, const struct task_plan *
     order_fit_task(p, &t);
     inherit_fit_task(p, s, &t);
     await_ports(p, &t);
+    t.was_healthy = was_healthy(p, s, &t);
     if (plan->former != NULL) {
         t.former_container_id = plan->former->status->container->container_id;
         t.former_node_id = plan->former->node_id;

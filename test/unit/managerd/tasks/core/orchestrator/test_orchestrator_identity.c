@@ -1,4 +1,5 @@
-/* Tests that a replica of a Compose project passes its hostname and address on to its next task. */
+/* Tests that a replica of a Compose project passes its hostname and address on to its next task,
+ * and that it was healthy. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -244,6 +245,60 @@ TEST(a_container_that_is_reported_late_does_not_name_the_replica)
 
     crash(next);
     ck_assert_str_eq(newest(1)->hostname, hostname_of(next));
+}
+
+/* ---- early checks ---- */
+
+TEST_LOOP(only_what_skep_starts_again_is_checked_early, 0, ARRAY_LEN(events))
+{
+    create(LEVEL_8, "");
+    ck_assert(!newest(1)->was_healthy);
+    events[_i](run_newest(1));
+    world_run_ms(w, 1000);
+    ck_assert_uint_eq(newest(1)->attempt, 2);
+    ck_assert_int_eq(newest(1)->was_healthy, events[_i] != restart && events[_i] != stop_and_start);
+}
+
+/* _i == 1: the task has passed only an early check. */
+TEST_LOOP(a_version_that_was_never_healthy_is_not, 0, 2)
+{
+    create(LEVEL_8, "");
+    if (_i == 1) {
+        Skep__TaskDelta delta = SKEP__TASK_DELTA__INIT;
+
+        delta.task_id = run_newest(1)->id;
+        delta.status = changed(newest(1)->status, "unconfirmed=true");
+        store_tx_task(w->tx, &delta);
+        ck_assert_int_eq(world_apply(w, w->tx), 0);
+    }
+    report(newest(1), STATE(FAILED));
+    ck_assert(newest(1)->attempt == 2 && !newest(1)->was_healthy);
+}
+
+TEST(a_crash_loop_is_not_checked_early)
+{
+    create(LEVEL_8, "task.restart.delay=0s");
+    report(run_newest(1), STATE(FAILED));
+    report(run_newest(1), STATE(FAILED));
+    ck_assert(newest(1)->attempt == 3 && !newest(1)->was_healthy);
+    run_newest(1);
+    world_run_ms(w, 61 * 1000);
+    report(newest(1), STATE(FAILED));
+    ck_assert(newest(1)->attempt == 4 && newest(1)->was_healthy);
+}
+
+TEST(a_rollback_is_checked_early_but_no_update)
+{
+    create(LEVEL_8, "update.failure_action=FAILURE_ROLLBACK");
+    const Skep__Task *old = run_newest(1);
+
+    update(NEW_IMAGE, "");
+    ck_assert(newest(1)->attempt == 2 && !newest(1)->was_healthy);
+    report(newest(1), STATE(READY));
+    report(old, STATE(SHUTDOWN));
+    report(newest(1), STATE(FAILED));
+    world_run_ms(w, 1000);
+    ck_assert(newest(1)->attempt > 2 && newest(1)->was_healthy);
 }
 
 static void fail_newest(const char *assignments)
