@@ -61,9 +61,9 @@ static bool is_shipped(const char *hook, const char *path)
            access(path, F_OK) < 0;
 }
 
-/* The program gets nothing of managerd's environment. */
-static int run_program(struct arena *a, const char *const *argv, int limit_ms, const int *cancel_fd,
-                       struct err *e)
+/* The program gets nothing of managerd's environment. Only a refusal gives ERR_PRECONDITION. */
+static int run_program(struct arena *a, const char *const *argv, int refusal, int limit_ms,
+                       const int *cancel_fd, struct err *e)
 {
     CLEANUP_BUF struct buf output = BUF_INIT(OUTPUT_BYTES_MAX);
     const char *const env[] = { HELPER_PATH, NULL };
@@ -82,8 +82,9 @@ static int run_program(struct arena *a, const char *const *argv, int limit_ms, c
     if (rc < 0 || child.status == 0)
         return rc;
     const char *line = helper_last_line(a, buf_str(&output));
+    const int code = child.status == EX_TEMPFAIL ? ERR_UNAVAILABLE : ERR_IO;
 
-    return err_set(e, child.status == EX_TEMPFAIL ? ERR_UNAVAILABLE : ERR_PRECONDITION,
+    return err_set(e, child.status == refusal ? ERR_PRECONDITION : code,
                    "the hook exited with status %d%s%s", child.status, line[0] != '\0' ? ": " : "",
                    line);
 }
@@ -100,7 +101,9 @@ static int call_hook(const struct floating_call *c, int limit_ms, const int *can
         const char *const argv[] = { path, c->address, c->hostname, c->node_address, NULL };
         int rc = helper_check_program(path, e);
 
-        return rc < 0 || c->address == NULL ? rc : run_program(&a, argv, limit_ms, cancel_fd, e);
+        if (rc == 0 && c->address != NULL) /* it may exit with 1 until a slow provider follows */
+            rc = run_program(&a, argv, EX_UNAVAILABLE, limit_ms, cancel_fd, e);
+        return rc;
     }
     if (access(PYTHON, X_OK) < 0)
         return err_set(e, ERR_NOT_FOUND, PYTHON " is missing; install the package python3");
@@ -109,7 +112,7 @@ static int call_hook(const struct floating_call *c, int limit_ms, const int *can
     const char *const argv[] = { program,     c->hook,         token, c->address,
                                  c->hostname, c->node_address, NULL };
 
-    return program != NULL ? run_program(&a, argv, limit_ms, cancel_fd, e) : -ERR_NOT_FOUND;
+    return program != NULL ? run_program(&a, argv, 1, limit_ms, cancel_fd, e) : -ERR_NOT_FOUND;
 }
 
 int floating_hook_check(const char *name, struct err *e)

@@ -162,8 +162,7 @@ const Skep__FloatingAttempt *floating_attempt(const Skep__FloatingAddress *f, co
 const char *floating_attempt_text(const Skep__FloatingAddress *f, const char *node_id)
 {
     static const char *const texts[] = { "was refused by the provider",
-                                         "failed more requests than the holder before it",
-                                         "got no requests, unlike the holder before it" };
+                                         "failed more requests than the holder before it" };
     const Skep__FloatingAttempt *e = floating_attempt(f, node_id);
 
     return e != NULL ? texts[MIN((size_t)e->outcome, ARRAY_LEN(texts) - 1)] : NULL;
@@ -226,6 +225,19 @@ static bool is_lost(const struct store *s, const Skep__FloatingAddress *f)
     return node_is_down(store_node(s, is_refused ? f->former_node_id : f->node_id));
 }
 
+/* Tells whether the node has no obstacle but a drain, a label or a verdict. */
+static bool may_serve(struct arena *a, const struct store *s, const Skep__Node *node,
+                      const char *address, bool has_routes)
+{
+    if (node == NULL)
+        return false;
+    Skep__Node seen = *node;
+
+    seen.spec = NULL;
+    seen.fitness = NULL;
+    return floating_obstacle(a, s, &seen, address, has_routes) == NULL;
+}
+
 /* Returns a host for an address without candidates. Say that n1 is drained, and n2 and n3 fail: n1
  * gets it back. If n1 fails too, the cause lies elsewhere, and it ends on n2. Refused hosts take
  * turns instead, which moves no visitor, because the provider may only be down. */
@@ -235,24 +247,20 @@ static const Skep__Node *last_resort(struct arena *a, const struct store *s,
     const Skep__Node *holder = store_node(s, f->node_id);
     const Skep__Node *former = f->before != NULL ? store_node(s, f->before->node_id) : NULL;
     const bool is_sound = floating_obstacle(a, s, holder, f->address, has_routes) == NULL;
+    const bool is_dead = is_lost(s, f) || !may_serve(a, s, holder, f->address, has_routes);
     const bool has_left = former != NULL && former != holder &&
                           (f->arrived || strcmp(f->former_node_id, former->id) != 0);
 
-    if (f->phase != FLOATING_PHASE(REJECTED) && !is_lost(s, f))
+    if (f->phase != FLOATING_PHASE(REJECTED) && !is_dead)
         return NULL;
-    if (has_left && !has_just_failed(f, former->id) && !floating_excludes(former)) {
-        Skep__Node seen = *former;
-
-        seen.spec = NULL; /* it has served in spite of a drain or a verdict */
-        seen.fitness = NULL;
-        if (floating_obstacle(a, s, &seen, f->address, has_routes) == NULL)
-            return former;
-    }
+    if (has_left && !has_just_failed(f, former->id) && !floating_excludes(former) &&
+        may_serve(a, s, former, f->address, has_routes))
+        return former;
     for (size_t i = 0; i < f->n_tried; i++) {
         const Skep__Node *node = store_node(s, f->tried[i]->node_id);
         const bool was_refused = f->tried[i]->outcome == SKEP__FLOATING_ATTEMPT__OUTCOME__REFUSED;
 
-        if ((is_lost(s, f) || (f->arrived ? !is_sound : was_refused)) && node != holder &&
+        if ((is_dead || (f->arrived ? !is_sound : was_refused)) && node != holder &&
             floating_obstacle(a, s, node, f->address, has_routes) == NULL)
             return node;
     }

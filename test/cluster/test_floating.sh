@@ -122,7 +122,7 @@ eventually 10 "and $holder serves" serves
 
 cat >"$files/hook" <<HOOK
 #!/bin/sh
-[ ! -e $files/broken ] || { echo "the provider says no" && exit 75; }
+[ ! -e $files/broken ] || { echo "the provider says no" && exit 3; }
 mkdir $files/running || echo overlap >>$files/calls
 sleep 0.2
 echo "\$(hostname) \$*" >>$files/calls
@@ -134,7 +134,7 @@ eventually 20 "is missed on the managers" fails_with "cannot move the floating a
 eventually 20 "and fails for both addresses" fails_with "cannot send $V4 .*cannot send $V6" ctl status
 touch "$files/broken"
 for host in m1 m2 m3; do lab exec "$host" install -D "$files/hook" $HOOK; done
-eventually 40 "its failure is a problem" fails_with "status 75: the provider says no" ctl status
+eventually 40 "its failure is a problem" fails_with "status 3: the provider says no" ctl status
 rm "$files/broken"
 first=$(leader)
 eventually 40 "the leader calls it until it succeeds" has_called "$first"

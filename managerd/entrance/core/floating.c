@@ -246,8 +246,7 @@ void floating_end_call(struct floating *f, const char *error, bool refused, uint
 enum step { STAY, REJECT, FORGET_REFUSAL, SETTLE, CLOSE };
 
 struct facts {
-    Skep__FloatingAttempt *failure; /* of the holder; NULL: none shows now */
-    bool holder_is_sound;
+    bool has_failed, holder_is_sound;
     uint64_t age_ms; /* of the arrival */
     struct recent_count after;
 };
@@ -263,38 +262,22 @@ static Skep__FloatingBaseline *baseline_of(struct arena *a, const struct core_en
     /* Without counts, as on a new leader, this assumes a site that fails a fifth of them. */
     b->requests = MAX(recent_since(r, from_ms).requests, (uint64_t)PROOF_REQUESTS);
     b->failed = ppm > PPM / 2 ? b->requests : b->requests * ppm / PPM; /* an outage is complete */
-    /* The counts do not tell the families apart, and a site may have no visitors by IPv6. */
-    for (size_t i = 0; i < RECENT_SLOTS && strchr(old->address, ':') == NULL; i++)
-        b->reports += r->slots[i].reported_ms > from_ms;
     return b;
 }
 
-static void compare(struct facts *x, struct arena *a, const struct traffic *traffic,
-                    const Skep__FloatingAddress *r, uint64_t now_ms)
+/* A lack of requests is no failure: the visitors may have left, or the provider may be slow. */
+static bool is_worse(const struct recent *holder, const Skep__FloatingBaseline *before,
+                     struct recent_count after)
 {
-    const struct recent *holder = traffic_of_host(traffic, r->node_id);
-    const struct recent_count before = { r->before->requests, r->before->failed };
-    /* Visitors who still reach the former holder are not missing. */
-    const uint64_t last_ms = traffic_of_host(traffic, r->before->node_id)->slots[0].reported_ms;
-    const uint64_t silent_ms = MIN(x->age_ms, now_ms - last_ms);
-    const uint64_t missing = r->before->reports * MIN(silent_ms, (uint64_t)MINUTE_MS) / MINUTE_MS;
-    const bool is_silent = recent_since(holder, now_ms - x->age_ms).requests == 0;
-    const bool has_ended = !is_silent && holder->slots[0].failed + holder->slots[0].doubtful == 0;
-
-    /* Only the later half counts, which the move itself no longer disturbs. */
-    x->after = recent_since(holder, now_ms - MIN(x->age_ms / 2, (uint64_t)MINUTE_MS));
-    if (has_ended ||
-        !recent_is_worse(before, is_silent ? (struct recent_count){ missing, missing } : x->after))
-        return;
-    x->failure = MESSAGE_NEW(a, floating_attempt);
-    x->failure->outcome = is_silent ? OUTCOME(SILENT) : OUTCOME(FAILED);
+    return holder->slots[0].failed + holder->slots[0].doubtful > 0 && /* it has not ended */
+           recent_is_worse((struct recent_count){ before->requests, before->failed }, after);
 }
 
 static enum step choose(const Skep__FloatingAddress *r, const struct facts *x)
 {
     const Skep__FloatingAttempt *own = floating_attempt(r, r->node_id);
 
-    if (x->failure != NULL)
+    if (x->has_failed)
         return REJECT;
     if (!r->arrived)
         return STAY;
@@ -312,7 +295,7 @@ static enum step choose(const Skep__FloatingAddress *r, const struct facts *x)
 
 /* Each step takes the holder off the list. If it has failed during this move and works now, the
  * cause lay elsewhere, so the hosts that have failed alike go too. */
-static void apply(struct arena *a, Skep__FloatingAddress *r, enum step step, const struct facts *x)
+static void apply(struct arena *a, Skep__FloatingAddress *r, enum step step)
 {
     const Skep__FloatingAddress old = *r;
     const Skep__FloatingAttempt *own = floating_attempt(r, r->node_id);
@@ -330,8 +313,12 @@ static void apply(struct arena *a, Skep__FloatingAddress *r, enum step step, con
             LIST_ADD(a, r->n_tried, r->tried, e);
     }
     if (step == REJECT) {
-        x->failure->node_id = r->node_id;
-        LIST_ADD(a, r->n_tried, r->tried, x->failure);
+        Skep__FloatingAttempt *e = MESSAGE_NEW(a, floating_attempt);
+
+        e->node_id = r->node_id;
+        e->outcome = r->arrived ? OUTCOME(FAILED) : OUTCOME(REFUSED);
+        e->error = r->arrived ? (char *)"" : r->hook_error;
+        LIST_ADD(a, r->n_tried, r->tried, e);
         r->phase = FLOATING_PHASE(REJECTED);
     } else if (step == FORGET_REFUSAL) {
         r->phase = FLOATING_PHASE(WATCHED);
@@ -350,6 +337,7 @@ static void judge_move(struct floating *f, struct memo *m, struct arena *a,
     const Skep__FloatingAddress *old = floating_find(s, r->address);
     const bool moves = old != NULL && strcmp(old->node_id, r->node_id) != 0;
     const Skep__Node *holder = store_node(s, r->node_id);
+    const struct recent *counts = traffic_of_host(f->traffic, r->node_id);
     struct facts x = { .holder_is_sound =
                            floating_obstacle(a, s, holder, r->address, f->has_routes) == NULL };
 
@@ -362,16 +350,15 @@ static void judge_move(struct floating *f, struct memo *m, struct arena *a,
         (r->before != NULL && node_is_disconnected(store_node(s, r->before->node_id))))
         m->arrived_ms = env->now_ms;
     x.age_ms = r->arrived ? env->now_ms - m->arrived_ms : 0;
-    if (!r->arrived && m->refusals >= FLOATING_REFUSALS) {
-        x.failure = MESSAGE_NEW(a, floating_attempt);
-        x.failure->error = r->hook_error;
-    } else if (r->before != NULL && x.age_ms >= FLOATING_LOOK_MS) {
-        compare(&x, a, f->traffic, r, env->now_ms);
-    }
+    /* Only the later half counts, which the move itself no longer disturbs. */
+    if (x.age_ms >= FLOATING_LOOK_MS)
+        x.after = recent_since(counts, env->now_ms - MIN(x.age_ms / 2, (uint64_t)MINUTE_MS));
+    x.has_failed = r->arrived ? r->before != NULL && is_worse(counts, r->before, x.after)
+                              : m->refusals >= FLOATING_REFUSALS;
     const enum step step = choose(r, &x);
 
     if (step != STAY)
-        apply(a, r, step, &x);
+        apply(a, r, step);
 }
 
 /* ---- the core ---- */

@@ -7,9 +7,17 @@
 enum { STEP_MS = 500, REPORT_MS = 2500, BEFORE_MS = 40 * 1000 };
 enum { TROUBLE_MS_MAX = 90 * 1000, MOVES_MS = 360 * 1000, REST_MS = 60 * 1000 };
 
-enum defect { SOUND, REFUSED, CUT_OFF, CLOSED, EXCLUDED, DEFECTS };
+enum defect { SOUND, REFUSED, CUT_OFF, EXCLUDED, DEFECTS };
 /* These concern all hosts, and begin with the move. */
-enum trouble { NONE, PROVIDER_DOWN, PROVIDER_REFUSES, TASKS_FAIL, TASKS_UNREACHABLE, TROUBLES };
+enum trouble {
+    NONE,
+    PROVIDER_DOWN,
+    PROVIDER_REFUSES,
+    TASKS_FAIL,
+    TASKS_UNREACHABLE,
+    NO_VISITORS,
+    TROUBLES
+};
 
 struct scene {
     struct life *life;
@@ -82,7 +90,7 @@ static void play_visitors(struct scene *s)
     struct life *l = s->life;
     struct traffic_counts *c = &s->counts[s->at];
 
-    if (s->defects[s->at] != CLOSED && (s->is_busy || life_one_in(l, 100))) {
+    if (!suffers(s, NO_VISITORS) && (s->is_busy || life_one_in(l, 100))) {
         if (s->defects[s->at] == CUT_OFF || suffers(s, TASKS_UNREACHABLE))
             c->failures[PROXY_REASON(CONNECTION_TIMEOUT)]++;
         else if (suffers(s, TASKS_FAIL))
@@ -150,7 +158,7 @@ static void check(struct scene *s, unsigned first)
 
     for (unsigned i = 0; i < DISKS_HOSTS; i++) {
         sound += i != first && s->defects[i] == SOUND;
-        broken += s->defects[i] == CUT_OFF || s->defects[i] == CLOSED;
+        broken += s->defects[i] == CUT_OFF;
     }
     const unsigned usable = sound + broken;
     const bool is_served = s->defects[s->at] == SOUND && is_connected(s, s->at);

@@ -25,9 +25,9 @@ static struct floating *core;
 static struct arena arena;
 static struct traffic traffic;
 static struct id service_id;
-static enum { SERVES, REFUSED, TIMES_OUT, CUT_OFF, CLOSED, TASKS_FAIL } hosts[HOSTS];
-static unsigned at, calls, seconds, period_s; /* the visitors go to `at`, one in each period */
-static char trail[32];                        /* the hosts to which they have gone */
+static enum { SERVES, REFUSED, TIMES_OUT, CUT_OFF, NO_VISITORS, TASKS_FAIL } hosts[HOSTS];
+static unsigned at, calls; /* the visitors go to `at` */
+static char trail[32];     /* the hosts to which they have gone */
 
 static void change(const char *node_id, const char *assignments)
 {
@@ -99,8 +99,7 @@ static void run(unsigned count)
             !floating_is_on(store_node(w.store, record()->node_id), V4))
             change(arena_strdup(&arena, record()->node_id), STATUS "held=true");
         play_provider();
-        if (++seconds % period_s == 0)
-            visit(at);
+        visit(at);
     }
 }
 
@@ -166,7 +165,7 @@ static void begin(uint32_t level)
     traffic_deinit(&traffic); /* a failed test leaves its counts */
     memset(hosts, 0, sizeof(hosts));
     memset(trail, 0, sizeof(trail));
-    at = period_s = 1;
+    at = 1;
     give_command();
     run(60);
     calls = 0;
@@ -310,15 +309,15 @@ static const struct {
 } moves[] = {
     { DOWN, SERVES, SERVES, SERVES, "2", "" },
     { DOWN, SERVES, CUT_OFF, SERVES, "23", "n2 failed more requests" },
-    { DRAIN, SERVES, CLOSED, SERVES, "23", "n2 got no requests" },
+    { DOWN, NO_VISITORS, NO_VISITORS, NO_VISITORS, "2", "" },
     { DOWN, SERVES, TASKS_FAIL, TASKS_FAIL, "2", "" },
-    { DOWN, SERVES, CUT_OFF, CLOSED, "23", "unserved: Its holder n3 got no requests" },
+    { DOWN, SERVES, CUT_OFF, CUT_OFF, "23", "unserved: Its holder n3 failed more requests" },
     { DOWN, SERVES, CUT_OFF, REFUSED, "2", "n2 failed more requests" },
-    { DRAIN, SERVES, CUT_OFF, CLOSED, "231", "unserved: Its holder n1 is drained" },
+    { DRAIN, SERVES, CUT_OFF, CUT_OFF, "231", "unserved: Its holder n1 is drained" },
     { DRAIN, SERVES, CUT_OFF, REFUSED, "21", COMMAND },
     { "fitness.verdict=NO_VISITORS", SERVES, CUT_OFF, CUT_OFF, "231", COMMAND },
     { DRAIN, CUT_OFF, CUT_OFF, CUT_OFF, "2312", COMMAND },
-    { DRAIN, CLOSED, CLOSED, CLOSED, "2312", COMMAND },
+    { DRAIN, NO_VISITORS, NO_VISITORS, NO_VISITORS, "2", "" },
 };
 
 /* In every second run, the leader changes during the first look. */
@@ -337,22 +336,32 @@ TEST_LOOP(a_move_that_harms_the_visitors_is_followed_by_another, 0, 2 * ARRAY_LE
     ck_assert_int_eq(status()[0] == '\0', moves[_i / 2].status[0] == '\0');
 }
 
-TEST(the_time_of_a_slow_hook_is_no_silence)
+static const char *const lapses[] = { "status.state=NODE_DISCONNECTED",
+                                      "description.proxy_fails=true", STATUS "error=gone" };
+
+TEST_LOOP(a_former_holder_that_has_the_address_back_gives_it_up_when_it_stops_serving, 0,
+          ARRAY_LEN(lapses))
 {
-    struct floating_call call;
+    hosts[2] = hosts[3] = CUT_OFF;
+    change("n1", DRAIN);
+    run(300);
+    ck_assert_str_eq(trail, "231");
+    hosts[2] = hosts[3] = SERVES;
+    change("n1", lapses[_i]);
+    run(300);
+    ck_assert_str_eq(trail, "2312");
+}
 
+TEST(refused_hosts_go_on_taking_turns_when_one_cannot_add_the_address)
+{
+    hosts[2] = hosts[3] = REFUSED;
     change("n1", DOWN);
-    change("n2", STATUS "held=true");
-    world_run_ms(&w, STEP_MS);
-    const struct core_env env = world_env(&w);
-
-    ck_assert_uint_eq(floating_next_call(core, &env, &arena, &call), 0);
-    world_run_ms(&w, 60 * STEP_MS);
-    floating_end_call(core, "", false, w.now_ms);
-    world_wake_cores(&w);
-    at = 2;
-    run(60);
-    ck_assert_str_eq(trail, "");
+    while (strcmp(record()->node_id, "n3") != 0)
+        run(1);
+    change("n3", STATUS "held=false " STATUS "error=gone");
+    hosts[2] = SERVES;
+    world_run_ms(&w, 5 * STEP_MS);
+    ck_assert_str_eq(record()->node_id, "n2");
 }
 
 TEST(a_site_that_failed_before_is_not_moved_again)
@@ -384,28 +393,6 @@ TEST(failures_do_not_count_until_a_silent_holder_is_down)
     change("n1", DOWN);
     hosts[2] = SERVES;
     run(60);
-    ck_assert_str_eq(trail, "2");
-}
-
-TEST(a_quiet_site_may_have_no_request_after_a_move)
-{
-    period_s = 20;
-    run(120);
-    hosts[2] = CLOSED;
-    change("n1", DRAIN);
-    run(600);
-    ck_assert_str_eq(trail, "2");
-    ck_assert_int_eq(record()->phase, FLOATING_PHASE(SETTLED));
-}
-
-TEST(visitors_who_use_the_former_holders_own_address_are_not_missing)
-{
-    hosts[2] = CLOSED;
-    change("n1", DRAIN);
-    for (int i = 0; i < 300; i++) {
-        run(1);
-        visit(1);
-    }
     ck_assert_str_eq(trail, "2");
 }
 
