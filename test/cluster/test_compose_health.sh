@@ -103,7 +103,7 @@ services:
   web:
     <<: *idle
     command: sh -c 'rm -f /hung; exec sleep 999'
-    healthcheck: {test: "test ! -e /hung && wget -qO- http://provider/ok", interval: 2s, retries: 2, start_period: 1h}
+    healthcheck: {test: "test ! -e /hung && wget -qO- http://provider/ok", interval: 1s, retries: 2, start_period: 1h}
     deploy: {replicas: 3}
   rare: {<<: *idle, healthcheck: {test: "true", interval: 1h}, deploy: {placement: {constraints: [node.role==worker]}}}
 YAML
