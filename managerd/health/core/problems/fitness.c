@@ -58,8 +58,7 @@ void find_in_fitness(struct scan *s, const void *object)
     Skep__Problem *p = scan_report(s, PROBLEM_NODE_UNFIT, summary, "%s%s%s%s", f->reason,
                                    f->advice[0] != '\0' ? ". " : "", f->advice, limit);
 
-    p->cause = arena_printf(s->arena, "check-%d-%d", (int)f->fault,
-                            f->symptom != NULL ? (int)f->symptom->cause : 0);
+    p->cause = arena_printf(s->arena, "check-%d-%d", (int)f->fault, (int)fitness_symptom(f).cause);
     if (limit[0] != '\0')
         p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
 }

@@ -87,6 +87,8 @@ static const struct row {
     { "node-unfit:m2", .cause = "check-1-3",
       .node = "fitness.verdict=NO_TASKS fitness.fault=DISK fitness.symptom.cause=DISK_FULL "
               "fitness.reason=oops" },
+    { "node-unfit:m2", .cause = "check-3-8", /* as stored below level 8 */
+      .node = "fitness.verdict=NO_TASKS fitness.fault=PATH fitness.reason=oops" },
     { "", .node = "fitness.verdict=NO_TASKS fitness.fault=ENGINE "
                   "fitness.reason=oops fitness.recovering=true" },
     { "leader-overloaded:default", .load = { .overloaded = true } },
