@@ -7,6 +7,7 @@
 #include "common/model/task.h"
 #include "managerd/fitness/core/internal.h"
 #include "managerd/model/fitness.h"
+#include "managerd/model/floating.h"
 #include "managerd/model/placement.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_moves.h"
@@ -162,6 +163,24 @@ static void keep_projects_whole(const struct round *r, struct host *h, struct re
     }
 }
 
+/* A host that has never had the overlay may have served its own visitors all along. They follow a
+ * task only through a floating address and the ingress network. */
+static void keep_own_visitors(const struct round *r, struct host *h, struct residents all)
+{
+    const bool floats = floating_settings(r->env->store)->n_addresses > 0;
+
+    for (size_t i = 0; i < all.count && h->next.verdict != FITNESS(FIT); i++) {
+        const Skep__Service *s = all.items[i]->service;
+
+        if (!takes_visitors(s->spec) ||
+            (floats && (all.items[i]->stays || service_joins_ingress(s->spec))))
+            continue;
+        h->next.verdict = FITNESS(FIT);
+        h->next.restraint = arena_printf(r->arena, "visitors of service %s may know only this host",
+                                         object_name(&s->base));
+    }
+}
+
 static bool reserves(const Skep__ServiceSpec *spec)
 {
     const Skep__Resources *r =
@@ -239,4 +258,6 @@ void ties_restrain(const struct round *r, struct host *h)
     }
     if (h->next.fault == HOST_CHECK(PATH))
         keep_projects_whole(r, h, all);
+    if (h->next.fault == HOST_CHECK(PATH) && h->overlay != OVERLAY_HAS_WORKED)
+        keep_own_visitors(r, h, all);
 }

@@ -272,6 +272,16 @@ static bool is_tied(const struct life *l, const struct member *m, unsigned host)
     return false;
 }
 
+/* Without a floating address, visitors may know only this host, and have always been served. */
+static bool keeps_site(const struct life *l, unsigned host)
+{
+    for (const struct member *m = l->members; m < l->members + ROLES; m++) {
+        if (count_up(l, m, FLAG(host)) > 0 && service_joins_ingress(life_service(l, m)->spec))
+            return l->unfit.hosts[host].never_connected && l->floating.core == NULL;
+    }
+    return false;
+}
+
 static void check_served(struct life *l, unsigned host, Skep__HostCheck__Kind kind)
 {
     const Skep__Node *node = life_node(l, host);
@@ -281,7 +291,7 @@ static void check_served(struct life *l, unsigned host, Skep__HostCheck__Kind ki
     for (const struct member *m = l->members; m < l->members + ROLES; m++)
         has_tied |= count_up(l, m, FLAG(host)) > 0 && is_tied(l, m, host);
     /* Such a host may be the only one that can serve its site (docs/reference/unfit-hosts.md). */
-    const bool spared = cut && has_tied && !node_unfit_for_tasks(node);
+    const bool spared = cut && (has_tied || keeps_site(l, host)) && !node_unfit_for_tasks(node);
 
     if (!spared &&
         (!node_unfit_for_visitors(node) || node_unfit_for_tasks(node) != stops_tasks(kind)))
@@ -339,6 +349,11 @@ static void never_connect(struct life *l, unsigned host)
     world_run_ms(&l->world, JOIN_MS);
     if (l->unfit.verdicts > 0 && is_new)
         life_break(l, "J6 join: n%u got no time to connect", host);
+    if (!keeps_site(l, host))
+        return;
+    world_run_ms(&l->world, HEAL_MS);
+    if (l->unfit.verdicts > 0)
+        life_break(l, "J6 site: n%u loses a site whose visitors cannot follow", host);
 }
 
 void mix_unfit_last(struct life *l)

@@ -358,6 +358,27 @@ TEST_LOOP(a_project_that_serves_on_a_cut_host_stays_whole, 0, ARRAY_LEN(neighbou
     ck_assert_str_eq(after("Pab Pcb", 8), neighbours[_i][1]);
 }
 
+#define ON_HOST PUBLISHED " endpoint.ports[0].publish_mode=PUBLISH_HOST"
+
+static const struct {
+    const char *service, *verdicts;
+    bool floats;
+} on_lone_host[] = {
+    { "", "--T", false },       { PUBLISHED, "--r", false }, { ON_HOST, "--r", false },
+    { PUBLISHED, "--T", true }, { ON_HOST, "--r", true },
+};
+
+TEST_LOOP(a_host_without_overlay_keeps_a_site_whose_visitors_would_not_follow, 0,
+          ARRAY_LEN(on_lone_host))
+{
+    if (on_lone_host[_i].floats)
+        set("floating.addresses[0]=192.0.2.9");
+    run_on("c", "web", on_lone_host[_i].service);
+    ck_assert_str_eq(after(C_NEVER_CONNECTED, 13), on_lone_host[_i].verdicts);
+    /* Its agent restarts, and has no results yet. */
+    ck_assert_str_eq(after("?Pac ?Pbc !Pca !Pcb", 13), on_lone_host[_i].verdicts);
+}
+
 TEST(tasks_stay_until_a_fit_host_has_room)
 {
     for (size_t i = 0; i < ARRAY_LEN(ids); i++)
