@@ -46,10 +46,11 @@ static void count_restart(const struct store *s, const Skep__Task *old, struct r
     struct store_iter it;
 
     r->restarting += task_is_wanted(old);
-    for (const Skep__Task *t = store_slot_tasks(s, old->service_id, old->slot, &it);
-         t != NULL && t->slot == old->slot; t = store_iter_next(&it)) {
-        if (t->attempt != old->attempt + 1 ||
-            (t->slot == 0 && strcmp(t->node_id, old->node_id) != 0))
+    for (const Skep__Task *t = old->slot == 0
+                                   ? store_node_tasks(s, old->node_id, &it)
+                                   : store_slot_tasks(s, old->service_id, old->slot, &it);
+         t != NULL && (old->slot == 0 || t->slot == old->slot); t = store_iter_next(&it)) {
+        if (t->attempt != old->attempt + 1 || strcmp(t->service_id, old->service_id) != 0)
             continue;
         r->restarting += task_is_live(t) && t->running_at == 0 && !t->status->unhealthy;
         r->returned_at = MAX(r->returned_at, t->running_at);
@@ -71,6 +72,22 @@ static bool is_due(const struct core_env *env, const struct replicas *r)
             !is_recent(env, MAX(r->next->unready_at, r->returned_at), round_ns));
 }
 
+/* A round must begin in one scan, because its first success postpones the next round. */
+static void give_turns(struct dispatcher *d, const struct core_env *env, struct replicas *r)
+{
+    struct store_iter it;
+    const Skep__Task *t = store_service_tasks(env->store, r->next->service_id, &it);
+
+    for (; r->next != NULL; r->next = t, t = t != NULL ? store_iter_next(&it) : NULL) {
+        if (!task_is_live(r->next) || !r->next->status->awaits_turn ||
+            known_has(d->turns, r->next->id) || !is_due(env, r))
+            continue;
+        known_add(&d->turns, r->next->id);
+        assign_tell(d, r->next->node_id, r->next->id);
+        r->restarting++;
+    }
+}
+
 void turns_give(struct dispatcher *d, const struct core_env *env)
 {
     for (struct known_id *k = d->ailing, *next; k != NULL; k = next) {
@@ -90,11 +107,9 @@ void turns_give(struct dispatcher *d, const struct core_env *env)
                 count_restart(env->store, t, &r);
         }
         next = k->hh.next;
-        if (r.next == NULL) {
+        if (r.next == NULL)
             (void)known_remove(&d->ailing, k->id);
-        } else if (is_due(env, &r)) {
-            known_add(&d->turns, r.next->id);
-            assign_tell(d, r.next->node_id, r.next->id);
-        }
+        else if (is_due(env, &r))
+            give_turns(d, env, &r);
     }
 }

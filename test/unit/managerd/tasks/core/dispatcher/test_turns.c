@@ -12,6 +12,7 @@ enum { ROUND_S = 120, TURN_S = 300 };
 
 static struct dispatcher_rig r;
 static struct net_agent *agent;
+static int scans;
 
 static void change(Skep__Kind kind, const char *id, const char *assignments)
 {
@@ -69,6 +70,7 @@ static void replace(const char *id)
 
 static void create(int replicas)
 {
+    scans = 4;
     dispatcher_rig_init(&r);
     dispatcher_rig_node(&r, "n1", 1);
     dispatcher_rig_service(&r, "web", "", false);
@@ -89,8 +91,8 @@ static const char *unspared_after(int seconds)
     const char *list = "";
 
     r.core.f.wall_ns += seconds * TEXT_NS_PER_S;
-    for (int i = 0; i < 8; i++) {
-        r.core.now_ms += 500;
+    for (int i = 0; i < scans; i++) {
+        r.core.now_ms += 1000;
         dispatcher_rig_step(&r);
         dispatcher_rig_settle(&r);
     }
@@ -193,6 +195,17 @@ TEST(as_many_restart_together_as_stay_healthy)
     sicken("c1");
     UNSPARED(0, "a1");
     UNSPARED(ROUND_S, "a1b1");
+}
+
+TEST(a_round_begins_at_once)
+{
+    create(6);
+    sicken("a1");
+    sicken("b1");
+    sicken("c1");
+    UNSPARED(0, "a1");
+    scans = 1;
+    UNSPARED(ROUND_S, "a1b1c1");
 }
 
 TEST(a_restart_by_an_older_agent_counts)
