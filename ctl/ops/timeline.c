@@ -106,11 +106,17 @@ size_t timeline_incident_end(const Skep__TimelineListResponse *list, size_t firs
 static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
 {
     static const char *const pairs[][2] = {
-        { "task-crashed", "task-failed" },         { "memory-kill", "out-of-memory" },
-        { "requests-failed", "requests-failing" }, { "update-paused", "update-failed" },
-        { "rolled-back", "update-rolled-back" },   { "release-taken-back", "rolled-back" },
-        { "node-down", "manager-unreachable" },    { "node-down", "node-disconnected" },
-        { "node-down", "tasks-interrupted" },      { "manager-unreachable", "node-disconnected" },
+        { "task-crashed", "task-failed" },
+        { "memory-kill", "out-of-memory" },
+        { "requests-failed", "requests-failing" },
+        { "update-paused", "update-failed" },
+        { "rolled-back", "update-rolled-back" },
+        { "release-taken-back", "rolled-back" },
+        { "release-returning", "rolled-back" },
+        { "node-down", "manager-unreachable" },
+        { "node-down", "node-disconnected" },
+        { "node-down", "tasks-interrupted" },
+        { "manager-unreachable", "node-disconnected" },
     };
 
     if (strcmp(by->what->id, e->what->id) != 0 &&

@@ -5,6 +5,7 @@
 
 #include "common/message.h"
 #include "common/model/proxy_reason.h"
+#include "common/model/release.h"
 #include "common/model/service.h"
 #include "common/rpc/rpc.h"
 #include "common/text_match.h"
@@ -14,12 +15,11 @@
 #include "ctl/show/terminal.h"
 #include "ctl/watch/watch.h"
 
-#define RELEASE(NAME) SKEP__RELEASE__STATE__##NAME
-
 enum {
     LOOK_MS = 500,
     AFTER_FAILURE_MS = 60 * 1000,
     RETURN_MS = 120 * 1000,
+    SUSPENDED_MS = 30 * 1000, /* an orderly shutdown suspends the watch for less */
     READ_MS = 5000,
     REQUESTS_READ = 1000,
     REQUESTS_SHOWN = 5,
@@ -30,7 +30,10 @@ struct waiter {
     struct ctl *c;
     const Skep__Release *release; /* NULL: the deployment is part of none */
     bool told;
-    const char *stuck; /* a service whose rollback has failed */
+    uint64_t deadline_ms; /* the caller's */
+    uint64_t watched_ms;  /* when the watch was last not suspended */
+    uint64_t return_ms;   /* the deadline for the rollback; 0: none has been seen yet */
+    const char *stuck;    /* a service whose rollback has failed */
 };
 
 /* Tells whether any service of the deployment is in a state, and names it. */
@@ -70,31 +73,58 @@ const Skep__Release *release_peek(const struct deployment *d, struct arena *a)
     return release_of(d, answer);
 }
 
+static bool awaits_former_version(const Skep__Release *r)
+{
+    return r->state == RELEASE(TAKEN_BACK) && r->rollback == ROLLBACK(RETURNING);
+}
+
+static bool is_suspended(const Skep__Release *r)
+{
+    return r->state == RELEASE(UNJUDGED) && release_is_open(r);
+}
+
 static int look_at_verdict(struct watch *watch, struct context *scratch, struct err *e)
 {
     struct waiter *w = watch->ctx;
     const Skep__ProjectGetResponse *answer = NULL;
+    const uint64_t now_ms = client_now_ms(w->c->client);
     const char *canary = NULL;
     int rc = protection_get(scratch, w->d->plan.stack.name, &answer, e);
 
     if (rc < 0 || answer->unseen)
         return rc;
-    const Skep__Release *r = release_of(w->d, answer);
+    const Skep__Release *r = release_of(w->d, answer), *seen = w->release;
+    const bool returned = seen != NULL && awaits_former_version(seen);
 
-    if (r == NULL)
-        w->release = NULL;
-    else if (!message_equal((const ProtobufCMessage *)w->release, &r->base))
-        w->release = (const Skep__Release *)message_clone_arena(&w->c->arena, &r->base);
-    watch->done = w->release == NULL || w->release->state != RELEASE(WATCHED);
+    /* Another deployment has begun during the rollback, and its verdict is not this one's. */
+    watch->done = returned && (r == NULL || r->base_number != seen->base_number);
     if (watch->done)
         return 0;
+    if (r == NULL)
+        w->release = NULL;
+    else if (!message_equal((const ProtobufCMessage *)seen, &r->base))
+        w->release = (const Skep__Release *)message_clone_arena(&w->c->arena, &r->base);
+    watch->done = r == NULL ||
+                  (r->state != RELEASE(WATCHED) && !awaits_former_version(r) && !is_suspended(r));
+    if (watch->done)
+        return 0;
+    if (awaits_former_version(r) && !returned) {
+        (void)fprintf(w->c->err, "Returning to revision %" PRIu64 "\n", r->base_number);
+        watch->deadline_ms = w->return_ms = now_ms + RETURN_MS;
+    }
+    if (returned && r->state == RELEASE(WATCHED)) { /* the rollback has been undone */
+        watch->deadline_ms = w->deadline_ms;
+        w->return_ms = 0;
+    }
+    if (r->failed_node[0] == '\0')
+        w->watched_ms = now_ms;
     rc = find_service(w, scratch, service_awaits_promotion, &canary, e);
-    watch->done = canary != NULL;
-    if (!w->told && !watch->done)
+    watch->done = canary != NULL || now_ms >= w->watched_ms + SUSPENDED_MS;
+    if (!w->told && !watch->done && r->state == RELEASE(WATCHED))
         (void)fprintf(w->c->err,
-                      "Watching revision %" PRIu64 " until 30 s after its last step. The cluster "
+                      "Watching revision %" PRIu64 " until %d s after its last step. The cluster "
                       "takes it back or pauses it if it fails, also after Ctrl-C.\n",
-                      w->release->number);
+                      r->number, RELEASE_WATCH_MS / 1000);
     w->told = true;
     return rc;
 }
@@ -184,27 +214,36 @@ static int fail(struct waiter *w, struct err *e)
     struct watch watch = { .look = look_at_return,
                            .ctx = w,
                            .pause_ms = LOOK_MS,
-                           .deadline_ms = client_now_ms(c->client) + RETURN_MS };
+                           .deadline_ms = w->return_ms != 0
+                                              ? w->return_ms
+                                              : client_now_ms(c->client) + RETURN_MS };
     const bool back = r->state == RELEASE(TAKEN_BACK);
 
-    if (back)
+    if (back && w->return_ms == 0)
         (void)fprintf(c->err, "Returning to revision %" PRIu64 "\n", r->base_number);
     const int rc = watch_run(ctl_context(c), &watch, e);
 
-    if (w->stuck != NULL)
+    if (w->stuck != NULL && r->rollback != ROLLBACK(UNPROVEN))
         (void)fprintf(c->err, "The former version of %s does not run yet; see 'ctl why %s'.\n",
                       w->stuck, w->stuck);
     /* The verdict replaces what the wait for the single services has found. */
     c->report.outcome = back && rc == 0 && w->stuck == NULL ? OUTCOME_ROLLED_BACK : OUTCOME_PAUSED;
+    const bool serves =
+        r->rollback == ROLLBACK(HELPED) || (r->rollback == ROLLBACK(UNWATCHED) && w->stuck == NULL);
+
     return err_set(e, ERR_PRECONDITION, "revision %" PRIu64 " of %s %s, because %s", r->number,
-                   w->d->plan.stack.name, back ? "was taken back" : "has failed",
+                   w->d->plan.stack.name, back && serves ? "was taken back" : "has failed",
                    terminal_line(&c->arena, r->reason));
 }
 
 int release_wait(const struct release_wait *o, struct err *e)
 {
     struct ctl *c = o->deployment->plan.stack.ctl;
-    struct waiter w = { .d = o->deployment, .c = c, .told = o->start_failed };
+    struct waiter w = { .d = o->deployment,
+                        .c = c,
+                        .told = o->start_failed,
+                        .deadline_ms = o->deadline_ms,
+                        .watched_ms = client_now_ms(c->client) };
     struct watch watch = {
         .look = look_at_verdict, .ctx = &w, .pause_ms = LOOK_MS, .deadline_ms = o->deadline_ms
     };
@@ -218,7 +257,7 @@ int release_wait(const struct release_wait *o, struct err *e)
     const int rc = watch_run(ctl_context(c), &watch, e);
     const Skep__Release *r = w.release;
 
-    if (rc == WATCH_TIMED_OUT && !o->start_failed) {
+    if (rc == WATCH_TIMED_OUT && !o->start_failed && (r == NULL || r->state == RELEASE(WATCHED))) {
         report_outcome(c, NULL, OUTCOME_TIMED_OUT);
         return err_set(e, ERR_PRECONDITION,
                        "the release has no verdict within --wait-timeout; the cluster goes on "
@@ -236,8 +275,16 @@ int release_wait(const struct release_wait *o, struct err *e)
         return fail(&w, e);
     (void)fprintf(c->err, "Revision %" PRIu64 " %s%s.\n", r->number,
                   r->state == RELEASE(WATCHED)  ? "is still watched"
+                  : is_suspended(r)             ? "is not judged for now, because "
                   : r->state == RELEASE(PASSED) ? "has passed: "
                                                 : "stays, but traffic did not judge it: ",
                   terminal_line(&c->arena, r->reason));
-    return 0;
+    if (r->rollback != ROLLBACK(UNDONE))
+        return 0;
+    if (r->state != RELEASE(PASSED))
+        return err_set(e, ERR_PRECONDITION,
+                       "revision %" PRIu64 " of %s has failed once, and has not passed since",
+                       r->number, w.d->plan.stack.name);
+    c->report.outcome = OUTCOME_CONVERGED;
+    return RELEASE_CAME_AGAIN;
 }

@@ -10,6 +10,10 @@ struct release_wait {
     bool start_failed;    /* the command has seen a failure, for which a verdict may never come */
 };
 
+enum {
+    RELEASE_CAME_AGAIN = 1
+}; /* its rollback was undone, so the failure that the command saw is over */
+
 /* Returns an error if the release has failed, and 0 at once if the deployment is part of none. */
 int release_wait(const struct release_wait *o, struct err *e) MUST_CHECK;
 /* Returns the release that the deployment is part of, without waiting; NULL if none is known. */

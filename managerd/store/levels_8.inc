@@ -53,6 +53,7 @@
 { FIELD(release, "failed_before"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(release, "failed_node"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(release, "resumed_at"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(release, "migrations"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { VALUE(release__rollback, "UNWATCHED"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { VALUE(release__rollback, "RETURNING"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { VALUE(release__rollback, "HELPED"), .level = LEVEL_8, .below = LEVEL_KEEP },

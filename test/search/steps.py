@@ -75,7 +75,7 @@ class Steps:
             result = self.with_dry_run(*words, checkout=checkout, may_fail=not is_plain)
         was_given = scene.given
         self.give(files, is_certain=result.status == 0 and files.defect in GOOD)
-        if 'was taken back' in result.text:
+        if 'Returning to revision' in result.text and 'has deployed the release again' not in result.text:
             scene.given = was_given
         if result.status > 0:
             scene.failed_command = '\n'.join(result.text.splitlines()[-8:])

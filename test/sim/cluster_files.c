@@ -6,6 +6,7 @@
 
 #include "common/assert.h"
 #include "common/message.h"
+#include "managerd/model/protected.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/secret_versions.h"
 #include "test/lib/spec_text.h"
@@ -149,10 +150,15 @@ static int check_references(const struct store *s, const Skep__Service *service,
 }
 
 /* An automatic rollback may undo an operator's own step back, so the previous spec is allowed
- * (docs/reference/secrets.md, "A rollback brings back the version"). */
+ * (docs/reference/secrets.md, "A rollback brings back the version"). So is the undoing of a
+ * release's rollback (docs/reference/protected-projects.md, "How a rollback is judged"). */
 static int check_direction(const struct store *s, const Skep__Service *from,
                            const Skep__Service *to, struct err *e)
 {
+    const Skep__Project *p = protected_service(s, to->spec);
+
+    if (p != NULL && p->release != NULL && p->release->rollback == SKEP__RELEASE__ROLLBACK__UNDONE)
+        return 0;
     for (size_t i = 0; i < file_use_count(to->spec); i++) {
         const char *id = *file_use_at(to->spec, i).id;
         const ProtobufCMessage *file = store_get(s, SECRET, id);

@@ -10,6 +10,7 @@
 #include "managerd/model/constraint.h"
 #include "managerd/model/fitness.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/way_back.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/plan.h"
 #include "test/sim/cluster_internal.h"
@@ -148,6 +149,22 @@ static bool gives_way_to_mirror(const struct world *w, const Skep__Task *t)
     return false;
 }
 
+bool cluster_task_is_condemned(const struct store *s, const Skep__Task *t)
+{
+    const Skep__Service *service = store_service(s, t->service_id);
+    struct store_iter it;
+
+    if (service == NULL || update_reason(service->update_status) != REASON(RELEASE_FAILED))
+        return false;
+    for (const Skep__Task *o = store_service_tasks(s, t->service_id, &it); o != NULL;
+         o = store_iter_next(&it)) {
+        if (o->running_at != 0 && o->spec_version != t->spec_version &&
+            way_back_same_version(store_task_revision(s, o)->spec, service->spec))
+            return true;
+    }
+    return false;
+}
+
 /* O11: a running task is not stopped for a successor that cannot take over yet: one without a node,
  * or in an update without its image. Checked only where decisions are applied at once. */
 static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
@@ -162,6 +179,8 @@ static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)
         return 0; /* its successor gets a node only after the last copy */
     if (node_is_shutting_down(node))
         return 0; /* the host does not wait for the successor */
+    if (cluster_task_is_condemned(w->store, t))
+        return 0;
     if (w->orch == NULL || w->flight_ticks_max > 0 || level_of_cluster(w->store) < LEVEL_4 ||
         node == NULL || node->spec->availability != SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE)
         return 0;

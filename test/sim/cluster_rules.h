@@ -17,5 +17,8 @@ int cluster_rules_addresses(const struct world *w, struct err *e) MUST_CHECK;
 int cluster_rules_audit(const struct world *w, struct err *e) MUST_CHECK;
 /* At rest, after the faults. */
 int cluster_rules_converged(const struct world *w, struct err *e) MUST_CHECK;
+/* Tells whether t belongs to a failed release, and a task of the former version has run. Such a
+ * task does not wait for its own successor. */
+bool cluster_task_is_condemned(const struct store *s, const Skep__Task *t);
 
 #endif

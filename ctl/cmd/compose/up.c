@@ -169,6 +169,8 @@ static int await_verdict(struct follower *f, int rc, struct err *e)
 
     if (judged < 0)
         *e = why;
+    if (judged == RELEASE_CAME_AGAIN && !is_attached(f->u->project.ctl))
+        return 0;
     return judged < 0 ? judged : rc;
 }
 

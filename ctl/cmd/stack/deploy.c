@@ -112,6 +112,8 @@ static int await_release(struct deployment *d, uint64_t changed_ms, int status)
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
+    if (rc == RELEASE_CAME_AGAIN)
+        status = 0;
     if (status == 0 && c->report.outcome != OUTCOME_INTERRUPTED &&
         deployment_check_rivals(d, &e) < 0)
         (void)fprintf(c->err, "Warning: %s.\n", e.message);

@@ -3,18 +3,26 @@
 #define SKEP_MANAGERD_RELEASES_CORE_LOOK_H
 
 #include "managerd/releases/core/releases.h"
-
-#define RELEASE(NAME) SKEP__RELEASE__STATE__##NAME
+#include "managerd/releases/core/rule.h"
 
 /* What this leader remembers of a watched release. The next leader begins the waits anew. */
 struct release_watch {
     struct id project_id;
-    uint64_t began_ms;
-    uint64_t step_ms;       /* when a service last was on its way */
-    uint64_t counted_ms;    /* earlier requests say nothing about the release */
-    uint64_t suspect_ms;    /* since when it seems to fail; 0: it does not */
-    uint64_t unrepaired_ms; /* since when something fails that did before; 0: nothing does */
+    enum release_phase phase;
+    uint64_t phase_ms;    /* when the phase began */
+    uint64_t began_ms;    /* when the watch began, or was resumed */
+    uint64_t step_ms;     /* when a service last was on its way, or waited for a host */
+    uint64_t counted_ms;  /* earlier requests say nothing about the release */
+    uint64_t forgiven_ms; /* when failures were last found to have ended */
+    uint64_t repaired_ms; /* the last look before `unrepaired` was set */
+    bool unrepaired;      /* a service has failed that did so before the release */
     struct release_watch *next;
+};
+
+/* The latest failure of any host, with the store's time. */
+struct release_fault {
+    struct id node;
+    int64_t at;
 };
 
 struct release_member {
@@ -31,6 +39,7 @@ struct release_look {
     const Skep__History *history;
     Skep__Release *release; /* a copy, which is stored if it changes */
     struct release_watch *watch;
+    const struct release_fault *last_fault;
     struct release_member *members; /* all services that the project has now */
     size_t member_count;
 };
@@ -39,11 +48,54 @@ struct release_look {
     for (const struct release_member *(m) = (l)->members;                                          \
          (m) != NULL && (m) < (l)->members + (l)->member_count; (m)++)
 
+static inline const Skep__HistoryEntry *release_last_entry(const Skep__History *h)
+{
+    return h->entries[h->n_entries - 1];
+}
+
+/* Returns the time from which failures of hosts and tasks concern the watch. */
+static inline int64_t release_judged_since(const Skep__Release *r)
+{
+    return MAX(r->started_at, r->resumed_at + 1);
+}
+
+/* ---- history.c ---- */
+
+void release_list_members(struct release_look *l);
+/* Begins a release, or lets the new revisions join or end the open one. */
+void release_follow_history(struct release_look *l, uint64_t seen_number);
+
+/* ---- judge.c ---- */
+
+void release_judge(const struct release_look *l, struct store_tx *tx);
+/* Ends the watch of a release or its rollback without a verdict. */
+void release_abandon(const struct release_look *l, const char *reason);
+
+/* ---- hosts.c ---- */
+
+bool release_host_has_fault(const Skep__Node *node);
+/* ev is the update of a node. */
+void release_note_fault(struct release_fault *last, const struct store_event *ev);
+void release_note_absent_hosts(const struct release_look *l, bool begins);
+const Skep__Node *release_failed_host(const struct release_look *l);
+/* Tells whether a host's failure can still fail the project's requests. */
+bool release_waits_for_hosts(const struct release_look *l);
+/* Tells whether a host may have failed without having a verdict yet. */
+bool release_doubts_hosts(const struct core_env *env, uint64_t since_ms);
+
 /* ---- tasks.c ---- */
 
 /* Tells whether the former version did not work. Ask when the release begins. */
 bool release_member_ails(const struct release_look *l, const struct release_member *m);
 bool release_is_under_way(const struct release_look *l);
+/* Tells whether the old tasks may be all that visitors meet, of some service or of all. */
+bool release_awaits_first_tasks(const struct release_look *l);
+/* Tells whether the service has a task on a faulty host, or still waits for one that serves. */
+bool release_member_is_displaced(const struct release_look *l, const struct release_member *m);
+/* Tells whether a task of the release has yet to end, or one of the former version to start. */
+bool release_is_returning(const struct release_look *l);
+/* Names a service whose former version does not run after the rollback, or returns NULL. */
+const char *release_return_failure(const struct release_look *l);
 /* Returns until when failures are expected, because a service with clients had to stop. */
 int64_t release_excused_until(const struct release_look *l);
 /* Says how the new version of a service has failed, or returns NULL. */
@@ -57,17 +109,23 @@ void release_note_tasks(const struct release_look *l);
 /* ---- visitors.c ---- */
 
 void release_note_baselines(const struct release_look *l, const Skep__HistoryEntry *base);
-/* Says which requests fail clearly more often than before, or returns NULL. With `confirm`, they
- * must have gone on failing since the suspicion began, and the release records their routes. */
-const char *release_failing_requests(const struct release_look *l, bool confirm);
-/* Tells whether too few requests have followed the suspicion to end it. */
-bool release_lacks_requests(const struct release_look *l);
+enum release_requests release_requests(const struct release_look *l);
+/* Says which requests have failed clearly more often than before the release, or returns NULL. */
+const char *release_failing_requests(const struct release_look *l);
+/* Does the same for those that go on failing, and records their routes. */
+const char *release_note_failed_routes(const struct release_look *l);
+bool release_site_fails(const struct release_look *l);
+/* Counts the latest requests to all routes. */
+struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms);
+/* Counts those of the former version, once its clients have had time to connect again. */
+struct recent_count release_requests_after(const struct release_look *l);
 /* Gives the verdict when the watch is over. Returns false if a site still fails after its repair.
  */
 bool release_sum_up(const struct release_look *l);
 
 /* ---- take_back.c ---- */
 
+void release_note(const struct release_look *l, const char *sentence);
 /* Gives a spec the current version of each secret or config whose rotation has been undone since
  * that version of the store. Returns whether the spec has changed. */
 bool release_follow_undone(const struct store *s, uint64_t since, Skep__ServiceSpec *spec);
@@ -77,5 +135,12 @@ void release_pause(const struct release_look *l, const struct release_member *m,
                    struct store_tx *tx);
 /* Adds the rollback to an empty transaction, and gives the verdict. The reason must be set. */
 void release_take_back(const struct release_look *l, struct store_tx *tx);
+
+/* ---- outcome.c ---- */
+
+/* Ends the watch of a rollback. failure is what release_return_failure() said. */
+void release_end_rollback(const struct release_look *l, bool serves, const char *failure);
+/* Adds the release's services to an empty transaction again, and watches them anew. */
+void release_undo_rollback(const struct release_look *l, struct store_tx *tx);
 
 #endif

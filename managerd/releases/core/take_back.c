@@ -13,6 +13,7 @@
 #include "managerd/model/way_back.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/requests/core/rollback.h"
+#include "managerd/store/levels.h"
 #include "managerd/store/secret_versions.h"
 
 enum { NOTES_MAX = 50 };
@@ -23,10 +24,10 @@ struct way {
     bool partial;
 };
 
-static void note(const struct release_look *l, char *text)
+void release_note(const struct release_look *l, const char *sentence)
 {
     if (l->release->n_notes < NOTES_MAX)
-        LIST_ADD(l->arena, l->release->n_notes, l->release->notes, text);
+        LIST_ADD(l->arena, l->release->n_notes, l->release->notes, (char *)sentence);
 }
 
 /* For a service that was added or removed, no former task tells. */
@@ -129,10 +130,11 @@ static void skip_unproven(const struct release_look *l, const Skep__Service *now
         way_back_data_path(then) != NULL || way_back_written_path(s, now, r->spec, 0) != NULL)
         return;
     then->task = (Skep__TaskSpec *)message_clone_arena(l->arena, &r->spec->task->base);
-    note(l, arena_printf(
-                l->arena,
-                "%s returns to an earlier version, because its last update had not completed.",
-                then->annotations->name));
+    release_note(
+        l,
+        arena_printf(l->arena,
+                     "%s returns to an earlier version, because its last update had not completed.",
+                     then->annotations->name));
 }
 
 bool release_follow_undone(const struct store *s, uint64_t since, Skep__ServiceSpec *spec)
@@ -174,10 +176,11 @@ static bool returns(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then
         return true;
     /* If a removed service was only renamed, its successor may still use its data. */
     if (may_be_migration(then) || (way->partial && way_back_data_path(then) != NULL)) {
-        note(l, arena_printf(l->arena,
-                             "%s stays removed, because starting it again may harm data. To bring "
-                             "it back, deploy it from the former file, with --no-deps.",
-                             then->annotations->name));
+        release_note(
+            l, arena_printf(l->arena,
+                            "%s stays removed, because starting it again may harm data. To bring "
+                            "it back, deploy it from the former file, with --no-deps.",
+                            then->annotations->name));
         l->release->state = RELEASE(FAILED);
         return false;
     }
@@ -191,14 +194,15 @@ static void hold(const struct release_look *l, const struct release_member *m, c
 
     l->release->state = RELEASE(FAILED);
     if (m->former == NULL || service_is_job(m->service->spec)) {
-        note(l, arena_printf(l->arena, "%s stays, because %s.", name, why));
+        release_note(l, arena_printf(l->arena, "%s stays, because %s.", name, why));
         return;
     }
-    note(l, arena_printf(l->arena,
-                         "%s is paused, because %s. To go on, deploy a correction or run 'ctl "
-                         "service update %s'. To go back, run 'ctl service rollback --to %" PRIu64
-                         " %s', which leaves the data as it is.",
-                         name, why, name, m->former_number, name));
+    release_note(
+        l, arena_printf(l->arena,
+                        "%s is paused, because %s. To go on, deploy a correction or run 'ctl "
+                        "service update %s'. To go back, run 'ctl service rollback --to %" PRIu64
+                        " %s', which leaves the data as it is.",
+                        name, why, name, m->former_number, name));
     release_pause(l, m, why, tx);
 }
 
@@ -248,10 +252,19 @@ void release_take_back(const struct release_look *l, struct store_tx *tx)
     l->release->state = RELEASE(TAKEN_BACK);
     const int rc = rollback_release(&env, l->history, &choice, tx, &e);
 
+    if (rc == 0 && level_of_cluster(l->env->store) >= LEVEL_8 &&
+        (store_tx_action_count(tx) > 0 || !way.partial)) {
+        const struct recent_count before = release_latest_requests(l, l->watch->phase_ms);
+
+        l->release->rollback = ROLLBACK(RETURNING);
+        l->release->requests_before = before.requests;
+        l->release->failed_before = before.failed;
+    }
     if (rc < 0) {
         store_tx_clear(tx);
         l->release->state = RELEASE(FAILED);
-        note(l, arena_printf(l->arena, "Nothing was taken back: %s.", err_bare_message(&e, rc)));
+        release_note(
+            l, arena_printf(l->arena, "Nothing was taken back: %s.", err_bare_message(&e, rc)));
     }
     EACH_MEMBER (m, l) {
         const char *why = way.obstacles[m - l->members];
@@ -261,9 +274,10 @@ void release_take_back(const struct release_look *l, struct store_tx *tx)
         if (why != NULL && !store_tx_full(tx))
             hold(l, m, why, tx);
         else if (m->changed && m->runs_once)
-            note(l, arena_printf(l->arena,
-                                 "%s keeps its new version, so that it does not run again. What it "
-                                 "has done to the data stays.",
-                                 object_name(&m->service->base)));
+            release_note(
+                l, arena_printf(l->arena,
+                                "%s keeps its new version, so that it does not run again. What it "
+                                "has done to the data stays.",
+                                object_name(&m->service->base)));
     }
 }

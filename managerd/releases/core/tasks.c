@@ -9,9 +9,8 @@
 #include "managerd/model/way_back.h"
 #include "managerd/releases/core/look.h"
 
-#define RECONNECT_NS (10 * TEXT_NS_PER_S) /* for the clients of a service that was stopped */
-#define CRASHES_NS (600 * TEXT_NS_PER_S)  /* two within this time are a habit */
-#define START_NS (600 * TEXT_NS_PER_S)    /* for tasks that no update gives a deadline */
+#define CRASHES_NS (600 * TEXT_NS_PER_S) /* two within this time are a habit */
+#define START_NS (600 * TEXT_NS_PER_S)   /* for tasks that no update gives a deadline */
 
 enum { TASKS_NOTED_MAX = 4 };
 
@@ -81,6 +80,105 @@ bool release_is_under_way(const struct release_look *l)
     return false;
 }
 
+bool release_awaits_first_tasks(const struct release_look *l)
+{
+    bool any_served = false;
+    struct store_iter it;
+
+    EACH_MEMBER (m, l) {
+        bool served = false, starts = false, matters = m->runs_once;
+
+        EACH_TASK (t, l, m, it) {
+            matters |= service_gets_requests(m->service->spec, t);
+            if (!is_new(l, m, t))
+                continue;
+            served |= !m->runs_once && t->running_at != 0;
+            starts |= task_is_live(t) && task_is_assigned(t);
+        }
+        if (matters && starts && !served)
+            return true;
+        any_served |= served;
+    }
+    return !any_served;
+}
+
+static bool must_run(const struct release_member *m)
+{
+    return !m->runs_once && !service_is_job(m->service->spec) &&
+           !is_idle(m->service, m->service->spec);
+}
+
+bool release_member_is_displaced(const struct release_look *l, const struct release_member *m)
+{
+    bool waits = false, explained = false;
+    struct store_iter it;
+
+    EACH_TASK (t, l, m, it) {
+        const Skep__Node *node = store_node(l->env->store, t->node_id);
+        const bool is_lost = m->runs_once && is_new(l, m, t) && !task_is_live(t);
+
+        if (task_is_live(t) && node != NULL && release_host_has_fault(node))
+            return true;
+        /* A migration that its host has interrupted may never run again. */
+        waits |= (must_run(m) && task_is_live(t)) || is_lost;
+        /* A new version that crashes would hold the watch up for good. */
+        explained |= task_is_live(t) ? task_serves(t) : is_new(l, m, t) && task_ended_itself(t);
+    }
+    return waits && !explained;
+}
+
+/* Tells whether the service was part of the release, and no longer is. */
+static bool returns(const struct release_look *l, const struct release_member *m)
+{
+    return must_run(m) && m->service->meta->spec_version > l->release->since_version &&
+           service_update_state(m->service) != SKEP__UPDATE_STATUS__STATE__PAUSED;
+}
+
+bool release_is_returning(const struct release_look *l)
+{
+    struct store_iter it;
+
+    EACH_MEMBER (m, l) {
+        bool wanted = false, serves = false;
+
+        EACH_TASK (t, l, m, it) {
+            const Skep__Node *node = store_node(l->env->store, t->node_id);
+            const bool is_on_host = node != NULL && !release_host_has_fault(node);
+
+            if (task_has_ended(t) || !returns(l, m))
+                continue;
+            if (is_on_host && (t->running_at == 0 || !has_version(l, t, m->service->spec)))
+                return true;
+            wanted |= task_is_wanted(t);
+            serves |= task_serves(t);
+        }
+        if (wanted && !serves)
+            return true;
+    }
+    return false;
+}
+
+const char *release_return_failure(const struct release_look *l)
+{
+    struct store_iter it;
+
+    EACH_MEMBER (m, l) {
+        bool failed = false, serves = false;
+
+        EACH_TASK (t, l, m, it) {
+            if (!has_version(l, t, m->service->spec))
+                continue;
+            failed |= task_failed(t) && t->status->applied_at >= l->release->ended_at;
+            serves |= task_is_live(t) && task_serves(t);
+        }
+        if (returns(l, m) &&
+            ((failed && !serves) ||
+             service_update_state(m->service) == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED))
+            return object_name(&m->service->base);
+    }
+    return NULL;
+}
+
 static int64_t end_of(const Skep__Task *t)
 {
     return task_has_ended(t) ? t->status->applied_at : INT64_MAX;
@@ -99,7 +197,7 @@ static int64_t back_at(const struct release_look *l, const struct release_member
         return at;
     EACH_TASK (t, l, m, it) {
         if (!task_is_wanted(t) && t->running_at != 0 && !task_ended_itself(t) &&
-            t->meta->updated_at >= l->release->started_at &&
+            t->meta->updated_at >= release_judged_since(l->release) &&
             (stopped == NULL || end_of(t) > end_of(stopped)))
             stopped = t;
     }
@@ -112,6 +210,9 @@ static int64_t back_at(const struct release_look *l, const struct release_member
         /* Two reports of one transaction have the same time. */
         if (t->running_at != 0 && t->running_at < end_of(stopped))
             return 0;
+        /* The earliest of many failures leaves the history, so the excuse would never end. */
+        if (task_failed(t))
+            return end_of(stopped);
         at = MIN(at, t->running_at != 0 ? t->running_at : end_of(t));
     }
     return at;
@@ -126,7 +227,8 @@ int64_t release_excused_until(const struct release_look *l)
 
         last = MAX(last, at);
     }
-    return last != 0 ? last + RECONNECT_NS : 0;
+    return MAX(last != 0 ? last + RELEASE_RECONNECT_MS * TEXT_NS_PER_MS : 0,
+               l->release->resumed_at);
 }
 
 const char *release_member_failure(const struct release_look *l, const struct release_member *m,
@@ -169,7 +271,7 @@ const Skep__Node *release_evicting_host(const struct release_look *l)
     EACH_MEMBER (m, l) {
         EACH_TASK (t, l, m, it) {
             if (t->status->evicted && task_state(t) == SKEP__TASK_STATE__TASK_FAILED &&
-                t->running_at != 0 && t->status->applied_at >= l->release->started_at)
+                t->running_at != 0 && t->status->applied_at >= release_judged_since(l->release))
                 return store_node(l->env->store, t->node_id);
         }
     }

@@ -4,6 +4,7 @@
 
 #include "common/message.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "managerd/releases/core/look.h"
 
 enum {
@@ -14,6 +15,8 @@ enum {
     WEIGHT_MS = 15 * 60 * 1000,
     ECHO_MS = 120 * 1000,
     PRESENT_MS = 10 * 1000,
+    TREND_MS = 2 * RELEASE_CONFIRM_MS,
+    GLIMPSE_MIN = 3,
     ACQUITTAL_MIN = 5,
     REQUESTS_MIN = 20,
 };
@@ -23,6 +26,11 @@ struct visited {
     const struct recent *recent;
     uint32_t baseline_ppm;
 };
+
+static uint64_t ago(const struct release_look *l, uint64_t span_ms)
+{
+    return l->env->now_ms - MIN(l->env->now_ms, span_ms);
+}
 
 static uint32_t baseline_of(const Skep__Release *r, const char *route)
 {
@@ -66,13 +74,11 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         Skep__RouteBaseline *b = MESSAGE_NEW(l->arena, route_baseline);
-        const uint64_t weight =
-            recent_since(v->recent, now_ms - MIN(now_ms, (uint64_t)WEIGHT_MS)).requests;
+        const uint64_t weight = recent_since(v->recent, ago(l, WEIGHT_MS)).requests;
 
         b->route = (char *)v->route;
         b->failing_ppm = recent_baseline_ppm(v->recent, now_ms);
-        const struct recent_count last =
-            recent_since(v->recent, now_ms - MIN(now_ms, (uint64_t)PRESENT_MS));
+        const struct recent_count last = recent_since(v->recent, ago(l, PRESENT_MS));
 
         if (echoes && (last.requests == 0 || last.failed < last.requests))
             b->failing_ppm = MIN(b->failing_ppm, (uint32_t)FAILING_PPM);
@@ -93,42 +99,113 @@ static char *describe(const struct release_look *l, const struct visited *v, str
 static struct recent_count rise_of(const struct release_look *l, const struct visited *v)
 {
     const struct release_watch *w = l->watch;
-    const bool waits = v->baseline_ppm > DOUBTFUL_PPM || l->release->corrected;
+    const bool waits =
+        v->baseline_ppm > DOUBTFUL_PPM || l->release->corrected || w->phase == PHASE_RETURNING;
 
     if (v->baseline_ppm > FAILING_PPM)
         return (struct recent_count){ 0 };
     return recent_rise(v->recent, v->baseline_ppm, MAX(w->counted_ms, waits ? w->step_ms : 0));
 }
 
-const char *release_failing_requests(const struct release_look *l, bool confirm)
+/* A release is sound until a rise shows otherwise. After its rollback, a few failures suffice for
+ * doubt. */
+static enum release_requests requests_of(const struct release_look *l, const struct visited *v)
 {
-    const struct release_watch *w = l->watch;
+    const bool returns = l->watch->phase == PHASE_RETURNING;
+    const bool has_risen = rise_of(l, v).failed > 0;
+
+    if (!has_risen && (!returns || v->baseline_ppm > FAILING_PPM))
+        return REQUESTS_SOUND;
+    const struct recent_count latest =
+        recent_latest(v->recent, returns ? l->watch->step_ms : l->watch->phase_ms,
+                      ago(l, RELEASE_CONFIRM_MS), ACQUITTAL_MIN);
+    const bool few = latest.requests < ACQUITTAL_MIN;
+
+    /* Each replica may fail while it starts, but a second burst after the last step is a relapse.
+     */
+    if (!returns && l->watch->forgiven_ms > l->watch->step_ms)
+        return REQUESTS_FAILING;
+    if (few ? latest.failed == 0 : !recent_exceeds(latest, v->baseline_ppm)) {
+        if (!returns)
+            return few ? REQUESTS_UNCLEAR : REQUESTS_RECOVERED;
+        return latest.requests == 0 && text_list_has(l->release->failed_routes,
+                                                     l->release->n_failed_routes, v->route)
+                   ? REQUESTS_ABSENT
+                   : REQUESTS_SOUND;
+    }
+    return has_risen && recent_goes_on(v->recent, v->baseline_ppm, ago(l, TREND_MS))
+               ? REQUESTS_FAILING
+               : REQUESTS_UNCLEAR;
+}
+
+enum release_requests release_requests(const struct release_look *l)
+{
+    enum release_requests worst = REQUESTS_SOUND;
+
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        const enum release_requests own = requests_of(l, v);
+
+        worst = MAX(worst, own);
+    }
+    return worst;
+}
+
+const char *release_failing_requests(const struct release_look *l)
+{
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        if (rise_of(l, v).failed > 0)
+            return describe(l, v, rise_of(l, v));
+    }
+    return NULL;
+}
+
+const char *release_note_failed_routes(const struct release_look *l)
+{
     const char *text = NULL;
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
-        const struct recent_count rise = rise_of(l, v);
-        const struct recent_count later = recent_since(v->recent, w->suspect_ms);
-
-        if (rise.failed == 0 || (confirm && later.failed == 0) ||
-            (later.requests >= ACQUITTAL_MIN && confirm && !recent_exceeds(later, v->baseline_ppm)))
+        if (requests_of(l, v) != REQUESTS_FAILING)
             continue;
         if (text == NULL)
-            text = describe(l, v, rise);
-        if (confirm)
-            LIST_ADD(l->arena, l->release->n_failed_routes, l->release->failed_routes,
-                     (char *)v->route);
+            text = describe(l, v, rise_of(l, v));
+        LIST_ADD(l->arena, l->release->n_failed_routes, l->release->failed_routes,
+                 (char *)v->route);
     }
     return text;
 }
 
-bool release_lacks_requests(const struct release_look *l)
+bool release_site_fails(const struct release_look *l)
 {
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
-        if (rise_of(l, v).failed > 0 &&
-            recent_since(v->recent, l->watch->suspect_ms).requests < ACQUITTAL_MIN)
+        const struct recent_count last =
+            recent_latest(v->recent, l->watch->began_ms, UINT64_MAX, GLIMPSE_MIN);
+
+        if (v->baseline_ppm <= FAILING_PPM && last.failed > 1 && 2 * last.failed > last.requests)
             return true;
     }
     return false;
+}
+
+struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms)
+{
+    struct recent_count all = { 0 };
+
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        const struct recent_count own =
+            recent_latest(v->recent, from_ms, ago(l, RELEASE_CONFIRM_MS), REQUESTS_MIN);
+
+        all.requests += own.requests;
+        all.failed += own.failed;
+    }
+    return all;
+}
+
+struct recent_count release_requests_after(const struct release_look *l)
+{
+    const uint64_t from_ms = MAX(l->watch->step_ms + RELEASE_RECONNECT_MS, l->watch->counted_ms);
+
+    return l->env->now_ms >= from_ms + RELEASE_CONFIRM_MS ? release_latest_requests(l, from_ms)
+                                                          : (struct recent_count){ 0 };
 }
 
 bool release_sum_up(const struct release_look *l)

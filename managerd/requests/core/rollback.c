@@ -367,7 +367,8 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryEnt
     env.rollback = &part;
     if (holder != NULL && holder->spec->mode_case == part.spec->mode_case) {
         update.id = holder->id;
-        update.rollback = true;
+        update.rollback = b->choice == NULL || !b->choice->deploys;
+        update.spec = (Skep__ServiceSpec *)part.spec;
         rc = control_service_update(&env, &update.base, b->tx, &own, e);
     } else {
         if (holder != NULL) /* a service cannot change its mode */
@@ -456,7 +457,8 @@ int rollback_release(const struct control_env *env, const Skep__History *h,
     if (then == NULL)
         return -ERR_NOT_FOUND;
     request.keep_replicas = true;
-    store_tx_restores(tx, h, choice->number);
+    if (!choice->deploys)
+        store_tx_restores(tx, h, choice->number);
     return restore_all(&b, h->entries[h->n_entries - 1], then, e);
 }
 

@@ -16,6 +16,7 @@ struct rollback_choice {
     uint64_t number;
     const char *message;
     bool partial; /* some services stay, so the others must not collide with them */
+    bool deploys; /* the revision comes as an ordinary update, because it undoes a rollback */
     /* Tells whether a service takes part, and may edit its spec. `now` is NULL for a service that
      * would be created, and `then` while its former spec is not known or if it has none. */
     bool (*returns)(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then);

@@ -447,7 +447,8 @@ static int update(const struct control_env *env, const Skep__ServiceUpdateReques
         sent.https = old->spec->https;
     int rc = control_validate_service(&sent, env->arena, &service->spec, e);
     if (rc == 0)
-        rc = control_validate_service_in(service->spec, env->core->store, old->id, e);
+        rc = control_validate_with_stack(service->spec, env->core->store, old->id,
+                                         stack_rolled_back(env), e);
     if (rc == 0 && env->rollback == NULL)
         rc = network_ports_check(env->core->store, service->spec, old, access_is_deployer(env->who),
                                  e);

@@ -135,6 +135,7 @@ struct life {
         struct traffic traffic;                    /* the leader's */
         struct traffic_counts counts[DISKS_HOSTS]; /* since each host's last report */
         unsigned per_visit, noise_percent, turn;
+        unsigned schema; /* the api's earlier releases fail every request */
         uint64_t due_ms;
     } visitors;
     FILE *trace;

@@ -1,6 +1,7 @@
 /* Protects the stack, runs the product's judge of releases, and checks G1 to G5. The rules for data
  * hold at all times. Verdicts are checked in trials: single releases of a converged stack. */
 #include "common/model/reason.h"
+#include "common/model/release.h"
 #include "managerd/model/protected.h"
 #include "test/sim/mix/life.h"
 
@@ -8,7 +9,7 @@
 
 enum {
     TRIALS = 3,
-    VERDICT_MS = 300 * 1000,
+    VERDICT_MS = 600 * 1000,
     BASELINE_MS = 20 * 1000,
     BUSY = 4, /* with so many requests in each visit, errors must be noticed */
 };
@@ -18,6 +19,7 @@ struct trial {
     const char *flaw;
     unsigned before[ROLES]; /* each service's release; 0: the trial leaves it alone */
     bool host_failed;
+    bool migrates; /* the release is good, but its migration breaks the old tasks of the api */
 };
 
 void mix_releases_begin(struct life *l)
@@ -116,7 +118,7 @@ static const Skep__Release *await_verdict(struct life *l)
         world_run_ms(&l->world, 2000);
         const Skep__Release *r = protected_project(l->world.store, STACK_NAME)->release;
 
-        if (r == NULL || r->state != VERDICT(WATCHED))
+        if (!release_is_open(r))
             return r;
         if (l->world.now_ms > end_ms)
             life_break(l, "G5: the watch of revision %" PRIu64 " never ends", r->number);
@@ -137,6 +139,9 @@ static void send_release(struct life *l, struct trial *t, bool whole)
             continue;
         Skep__ServiceSpec *spec = mix_next_spec(l, m, true);
 
+        if (m->role == API && t->migrates)
+            spec->task->container->image =
+                arena_printf(&l->arena, "%s:%u-warm-%u", m->name, l->release, 1 + life_roll(l, 15));
         if (m == t->culprit)
             spec->task->container->image =
                 arena_printf(&l->arena, "%s:%u-%s", m->name, l->release, t->flaw);
@@ -182,16 +187,14 @@ static void disturb(struct life *l, struct trial *t)
     }
 }
 
-/* Only a version that may have started on its volume stays (docs/reference/protected-projects.md,
- * "What a rollback leaves"). */
-static bool may_have_written(struct life *l, const struct member *m)
+static bool has_new_task(struct life *l, const struct member *m)
 {
     struct store_iter it;
 
     for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it)) {
         if (t->node_id[0] != '\0' && t->status->state != TASK(REJECTED) &&
             release_of(life_spec_of(l, t)) == l->release)
-            return m->has_volume;
+            return true;
     }
     return false;
 }
@@ -200,6 +203,9 @@ static void check_taken_back(struct life *l, const struct trial *t, const Skep__
 {
     bool data_stays = false;
 
+    /* What stays on its volume can fail more and more, which looks like the rollback's doing. */
+    if (r->rollback == ROLLBACK(UNDONE) && r->state == VERDICT(FAILED) && t->culprit->has_volume)
+        return;
     if (r->state < VERDICT(TAKEN_BACK))
         life_break(l, "G2 passes: %s has the flaw %s, but: %s", t->culprit->name, t->flaw,
                    r->reason);
@@ -208,9 +214,14 @@ static void check_taken_back(struct life *l, const struct trial *t, const Skep__
             release_of(life_service(l, m)->spec) == t->before[m->role])
             continue;
         data_stays = true;
-        if (!may_have_written(l, m))
+        /* Only a version that may have started on its volume stays
+         * (docs/reference/protected-projects.md, "What a rollback leaves"). */
+        if (!m->has_volume || !has_new_task(l, m))
             life_break(l, "G2 stays: %s is not taken back, although %s", m->name, r->reason);
     }
+    if (r->state == VERDICT(TAKEN_BACK) && r->rollback != ROLLBACK(HELPED) && !t->host_failed)
+        life_break(l, "G2 proof: the former versions are good, but the rollback ends as %d",
+                   r->rollback);
     if (data_stays != (r->state == VERDICT(FAILED)))
         life_break(l, "G2 verdict: it is wrong about whether a part of the release stays");
 }
@@ -234,8 +245,15 @@ static void check_serves_again(struct life *l)
 static bool try_release(struct life *l, struct trial *t, bool repairs)
 {
     send_release(l, t, repairs);
-    if (!repairs)
+    if (t->migrates && t->before[API] != 0) {
+        for (int i = 0; i < 300 && !has_new_task(l, &l->members[API]); i++)
+            world_run_ms(&l->world, 200);
+        world_run_ms(&l->world, life_roll(l, 4000));
+        life_tell(l, "the old tasks of the api fail from now on");
+        l->visitors.schema = l->release;
+    } else if (!repairs) {
         disturb(l, t);
+    }
     const Skep__Release *r = await_verdict(l);
 
     if (r == NULL || r->batch != l->release) {
@@ -246,10 +264,12 @@ static bool try_release(struct life *l, struct trial *t, bool repairs)
         life_break(l, "G1 %s: release %u fails, because %s",
                    repairs          ? "repair"
                    : t->host_failed ? "host"
+                   : t->migrates    ? "schema"
                                     : "good",
                    l->release, r->reason);
-    /* A host's failure ends the watch (docs/reference/protected-projects.md). */
-    if (t->culprit == NULL || t->host_failed)
+    /* A host that stays faulty prevents a verdict (docs/reference/protected-projects.md). */
+    if (t->culprit == NULL ||
+        (t->host_failed && r->state == VERDICT(UNJUDGED) && r->resumed_at == 0))
         return !t->host_failed;
     check_taken_back(l, t, r);
     const bool whole = r->state == VERDICT(TAKEN_BACK);
@@ -289,6 +309,8 @@ void mix_releases_try(struct life *l)
         world_run_ms(&l->world, BASELINE_MS);
         if (!life_one_in(l, 3))
             draw_flaw(l, &t);
+        else
+            t.migrates = life_one_in(l, 2);
         if (!try_release(l, &t, false) && !life_is_broken(l))
             (void)try_release(l, &(struct trial){ 0 }, true); /* G1 checks the result */
     }

@@ -4,6 +4,7 @@
 #include "managerd/model/release.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
+#include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 
 enum { DRAIN_FAILURES = 3, DEFAULT_DEADLINE_S = 600 };
@@ -120,6 +121,8 @@ void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
     /* A lost host is not planned, and `service stop` asks for exactly this. */
     if (service_is_job(service->spec) || !is_ready(node) || gives_way(l->world.store, t) ||
         service->run_state != SKEP__RUN_STATE__RUN_ACTIVE || life_may_predate(l, l->disturbed_ms))
+        return;
+    if (cluster_task_is_condemned(l->world.store, t))
         return;
     const struct successors s = successors_of(l, m, t);
     bool drained = node->spec->availability == AVAILABILITY(DRAIN);

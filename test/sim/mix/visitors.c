@@ -25,7 +25,8 @@ static double share_served(struct life *l, const struct member *m)
         const char *tag = strstr(life_spec_of(l, t)->task->container->image, "errors-");
 
         count++;
-        if (is_reachable(l, host_of(t)))
+        if (is_reachable(l, host_of(t)) &&
+            (m->role != API || release_of(life_spec_of(l, t)) >= l->visitors.schema))
             served += tag != NULL ? 1 - strtod(tag + strlen("errors-"), NULL) / 100 : 1;
     }
     return count > 0 ? served / count : 0;

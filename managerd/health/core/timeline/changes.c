@@ -5,6 +5,7 @@
 #include "common/model/commit.h"
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
+#include "common/model/release.h"
 #include "common/model/service.h"
 #include "managerd/health/core/timeline/sources.h"
 #include "managerd/model/floating.h"
@@ -193,29 +194,53 @@ static void on_service(struct sources *s, const Skep__Service *before, const Ske
     }
 }
 
-static void on_project(struct sources *s, const Skep__Project *before, const Skep__Project *p)
+/* Returns the code and the words for how far a release has come; no code if there is no news. */
+static const char *const *verdict_of(const Skep__Release *r)
 {
     static const char *const verdicts[][2] = {
-        [SKEP__RELEASE__STATE__PASSED] = { "release-passed", "passed" },
-        [SKEP__RELEASE__STATE__UNJUDGED] = { "release-unjudged", "was not judged" },
-        [SKEP__RELEASE__STATE__TAKEN_BACK] = { "release-taken-back", "failed and was taken back" },
-        [SKEP__RELEASE__STATE__FAILED] = { "release-failed",
-                                           "failed and was not fully taken back" },
+        [RELEASE(WATCHED)] = { NULL },
+        [RELEASE(PASSED)] = { "release-passed", "passed" },
+        [RELEASE(UNJUDGED)] = { "release-unjudged", "was not judged" },
+        [RELEASE(TAKEN_BACK)] = { "release-taken-back", "failed and was taken back" },
+        [RELEASE(FAILED)] = { "release-failed", "failed and was not fully taken back" },
     };
-    const Skep__Release *r = p->release, *old = before->release;
+    static const char *const
+        returning[] = { "release-returning", "seemed to fail, so its rollback began" },
+        *const unproven[] = { "release-rollback-unproven",
+                              "was rolled back, but the former version was not seen to serve" },
+        *const undone[] = { "release-rollback-undone",
+                            "was deployed again, because its rollback was worse" };
 
-    if (r == NULL || r->state >= ARRAY_LEN(verdicts) || r->state == SKEP__RELEASE__STATE__WATCHED ||
-        (old != NULL && old->state == r->state && old->started_at == r->started_at))
+    if (r->state == RELEASE(WATCHED) || (r->state == RELEASE(UNJUDGED) && release_is_open(r)))
+        return r->rollback == ROLLBACK(UNDONE) ? undone : verdicts[RELEASE(WATCHED)];
+    if (r->state == RELEASE(TAKEN_BACK) && r->rollback == ROLLBACK(RETURNING))
+        return returning;
+    if (r->state == RELEASE(TAKEN_BACK) && r->rollback == ROLLBACK(UNPROVEN))
+        return unproven;
+    return verdicts[r->state < ARRAY_LEN(verdicts) ? r->state : RELEASE(WATCHED)];
+}
+
+static void on_project(struct sources *s, const Skep__Project *before, const Skep__Project *p)
+{
+    const Skep__Release *r = p->release, *old = before->release;
+    const char *const *verdict = r != NULL ? verdict_of(r) : NULL;
+
+    if (verdict == NULL || verdict[0] == NULL ||
+        (old != NULL && verdict_of(old) == verdict && old->started_at == r->started_at))
         return;
     Skep__TimelineEntry *e = source_entry(
-        s, ENTRY(RELEASE), verdicts[r->state][0], p,
-        WORDS(s, "had a release that %s (revision %" PRIu64 ")", verdicts[r->state][1], r->number));
+        s, ENTRY(RELEASE), verdict[0], p,
+        WORDS(s, "had a release that %s (revision %" PRIu64 ")", verdict[1], r->number));
     const Skep__TimelineEntry *sent =
         timeline_latest(s->timeline, s->store, e->type, "deployed", p->name);
 
     e->stack = p->name;
     e->what->detail = source_sentence(s, r->reason);
-    if (r->state >= SKEP__RELEASE__STATE__TAKEN_BACK)
+    /* The last note says what the rollback has shown. */
+    if (old != NULL && old->rollback == ROLLBACK(RETURNING) && r->n_notes > 0 &&
+        (r->n_notes > old->n_notes || r->rollback == ROLLBACK(UNDONE)))
+        e->what->detail = r->notes[r->n_notes - 1];
+    if (r->state >= RELEASE(TAKEN_BACK))
         e->what->severity = SOURCE_WARNING;
     for (size_t i = 0; sent != NULL && i < sent->n_services; i++)
         LIST_ADD(&s->arena, e->n_services, e->services, sent->services[i]);

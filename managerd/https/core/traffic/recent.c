@@ -5,12 +5,15 @@
 enum {
     SLOT_MS = 1000,
     BASELINE_MS = 15 * 60 * 1000,
-    MARGIN_PPM = 40 * 1000, /* or half of the baseline, if that is more */
+    MARGIN_PPM = 40 * 1000,      /* or half of the baseline, if that is more */
+    MARGIN_PPM_MAX = 200 * 1000, /* between two counts; a share near 1 cannot rise by half */
     DEVIATIONS = 4,
     DEVIATIONS_APART = 3, /* for two counts, of which neither was picked from many */
-    FAILURES_MIN = 6, /* for fewer, standard deviations overstate the evidence */
+    FAILURES_MIN = 6,     /* for fewer, standard deviations overstate the evidence */
     SPELL_MIN = 3,
-    PRIOR_REQUESTS = 5, /* one of them counts as failed */
+    CALM_MIN = 5,        /* requests, to show that an outage is over */
+    PRIOR_REQUESTS = 15, /* are added to a baseline, because a few clean ones may be chance */
+    PRIOR_FAILED = 3,
 };
 
 void recent_add(struct recent *r, const struct traffic_counts *c, uint64_t span_ms, uint64_t now_ms)
@@ -53,6 +56,17 @@ struct recent_count recent_since(const struct recent *r, uint64_t from_ms)
     return sum(r, 0, RECENT_SLOTS, from_ms);
 }
 
+struct recent_count recent_latest(const struct recent *r, uint64_t from_ms, uint64_t window_ms,
+                                  uint64_t least)
+{
+    size_t end = 0;
+
+    while (end < RECENT_SLOTS &&
+           (r->slots[end].reported_ms >= window_ms || sum(r, 0, end, from_ms).requests < least))
+        end++;
+    return sum(r, 0, end, from_ms);
+}
+
 static double limit_of(uint32_t baseline_ppm)
 {
     const uint32_t margin_ppm = MAX(baseline_ppm / 2, (uint32_t)MARGIN_PPM);
@@ -66,6 +80,24 @@ bool recent_exceeds(struct recent_count count, uint32_t baseline_ppm)
            (double)count.failed > limit_of(baseline_ppm) * (double)count.requests;
 }
 
+bool recent_goes_on(const struct recent *r, uint32_t baseline_ppm, uint64_t from_ms)
+{
+    const struct recent_count whole = recent_since(r, from_ms);
+
+    if (whole.failed == 0)
+        return false;
+    const double least =
+        MAX(limit_of(baseline_ppm), (double)whole.failed / (double)whole.requests / 2);
+
+    for (size_t end = 1; end <= RECENT_SLOTS; end++) {
+        const struct recent_count last = sum(r, 0, end, from_ms);
+
+        if ((double)last.failed < least * (double)last.requests)
+            return false;
+    }
+    return true;
+}
+
 bool recent_is_worse(struct recent_count before, struct recent_count after)
 {
     if (before.requests == 0 || after.failed < FAILURES_MIN)
@@ -74,7 +106,7 @@ bool recent_is_worse(struct recent_count before, struct recent_count after)
     const double was = (double)before.failed / n, is = (double)after.failed / m;
     const double both = (double)(before.failed + after.failed) / (n + m);
 
-    return is > MIN(limit_of((uint32_t)(was * PPM)), (1 + was) / 2) &&
+    return is > MIN(limit_of((uint32_t)(was * PPM)), was + (double)MARGIN_PPM_MAX / PPM) &&
            (is - was) * (is - was) >=
                DEVIATIONS_APART * DEVIATIONS_APART * both * (1 - both) * (1 / n + 1 / m);
 }
@@ -106,7 +138,8 @@ struct recent_count recent_rise(const struct recent *r, uint32_t baseline_ppm, u
 /* A few failures raise a doubt, but do not show that a route is broken. */
 static uint32_t share_ppm(struct recent_count count)
 {
-    const double share = (double)(count.failed + 1) / (double)(count.requests + PRIOR_REQUESTS);
+    const double share =
+        (double)(count.failed + PRIOR_FAILED) / (double)(count.requests + PRIOR_REQUESTS);
 
     return (uint32_t)(PPM * (count.failed < FAILURES_MIN ? MIN(share, 0.25) : share));
 }
@@ -118,9 +151,10 @@ uint32_t recent_baseline_ppm(const struct recent *r, uint64_t now_ms)
     uint32_t worst_ppm = 0;
 
     for (size_t i = 0; i < RECENT_SLOTS; i++) {
-        if (count.requests >= PRIOR_REQUESTS && 4 * count.failed < count.requests &&
+        /* An outage is over if what has followed it is better by more than chance explains. */
+        if (count.requests >= CALM_MIN && 4 * count.failed < count.requests &&
             sum(r, i, i + 1, from_ms).failed > 0 &&
-            rise_before(r, i, share_ppm(count), from_ms).failed > 0)
+            recent_is_worse(count, rise_before(r, i, share_ppm(count), from_ms)))
             break;
         count = sum(r, 0, i + 1, from_ms);
         /* A failure that has just begun would vanish in the average. */

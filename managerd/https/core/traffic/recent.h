@@ -22,12 +22,18 @@ struct recent_count {
 void recent_add(struct recent *r, const struct traffic_counts *c, uint64_t span_ms,
                 uint64_t now_ms);
 struct recent_count recent_since(const struct recent *r, uint64_t from_ms);
+/* Counts the requests since window_ms, and earlier ones since from_ms until there are `least`. */
+struct recent_count recent_latest(const struct recent *r, uint64_t from_ms, uint64_t window_ms,
+                                  uint64_t least);
+/* Tells whether the failures since from_ms go on up to the last report: no final stretch fails less
+ * than half as often as the whole, or within the baseline and its margin. */
+bool recent_goes_on(const struct recent *r, uint32_t baseline_ppm, uint64_t from_ms);
 /* Estimates which share of the requests fails at present. An outage that is over does not count.
  * The fewer requests there were, the closer the result is to a fifth. */
 uint32_t recent_baseline_ppm(const struct recent *r, uint64_t now_ms);
 /* Tells whether more requests have failed than the baseline and its margin allow. */
 bool recent_exceeds(struct recent_count count, uint32_t baseline_ppm);
-/* Tells whether `after` is worse than `before` by that margin, or serves only half the share, and
+/* Tells whether `after` is worse than `before` by that margin, or by 20 percentage points, and
  * by more than chance explains. Without requests on either side, it is not. */
 bool recent_is_worse(struct recent_count before, struct recent_count after);
 /* Returns the longest run of requests up to now that exceeds it by more than chance explains. It is

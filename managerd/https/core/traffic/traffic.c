@@ -7,6 +7,7 @@
 #include "common/hash.h"
 #include "common/model/route.h"
 #include "common/model/service.h"
+#include "common/model/release.h"
 #include "managerd/model/protected.h"
 #include "managerd/store/revisions.h"
 
@@ -316,7 +317,7 @@ static bool is_judged(const struct store *s, const char *service_id)
     const Skep__Service *service = store_service(s, service_id);
     const Skep__Project *p = service != NULL ? protected_service(s, service->spec) : NULL;
 
-    return p != NULL && p->release != NULL && p->release->state == SKEP__RELEASE__STATE__WATCHED;
+    return p != NULL && release_is_open(p->release);
 }
 
 uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node_id,

@@ -157,7 +157,7 @@ static void keep_one_stale(struct pass *p, struct slot *s)
 
 /* A second task of the current spec is one too many; one of an older spec is as soon as it does not
  * run, or the new one does. */
-static void tidy(struct pass *p, struct slot *s)
+static void tidy(struct pass *p, struct slot *s, bool relieved)
 {
     revision_withdraw_trial(p, s);
     handover_withdraw(p, s);
@@ -167,7 +167,7 @@ static void tidy(struct pass *p, struct slot *s)
         keep_one_stale(p, s);
         return;
     }
-    bool running = task_serves(s->clean);
+    bool running = relieved || task_serves(s->clean);
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
@@ -350,11 +350,28 @@ bool update_judge(struct pass *p, struct slot **slots, size_t n)
     return reaction == REACT_ROLL_BACK;
 }
 
+/* The tasks of a failed release do not wait for their own successors if tasks of the former version
+ * can take their requests. Too few of those would collapse under them. */
+static bool former_version_suffices(const struct pass *p, struct slot **slots, size_t n)
+{
+    enum { LOAD_FACTOR_MAX = 4 };
+    size_t serving = 0;
+
+    if (!takes_release_back(p) || !service_is_updating(p->service) ||
+        p->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+        return false;
+    for (size_t i = 0; i < n; i++)
+        serving += slots[i]->clean != NULL && task_serves(slots[i]->clean);
+    return serving > 0 && serving * LOAD_FACTOR_MAX >= n;
+}
+
 void update_slots(struct pass *p, struct slot **slots, size_t n)
 {
+    const bool relieved = former_version_suffices(p, slots, n);
+
     for (size_t i = 0; i < n && pass_room(p); i++) {
         if (!slots[i]->away && slots[i]->successor == NULL)
-            tidy(p, slots[i]);
+            tidy(p, slots[i], relieved);
     }
     if (!pass_room(p) || p->update_paused || p->frozen || service_is_paused(p->service))
         return;
