@@ -141,9 +141,6 @@ static bool same_place(const Skep__TaskAssignment *a, const Skep__TaskAssignment
 
 bool task_entry_may_bequeath(const struct task_entry *en, const struct task_entry *heir)
 {
-    /* The engine does not record every refusal in the container, which would fail each heir. */
-    if (en->task.reason == SKEP__REASON__REASON_START_FAILED)
-        return false;
     return en->assignment != NULL && same_place(en->assignment, heir->assignment) &&
            !en->task.unassigned && task_is_terminal(en->task.state) &&
            en->task.container.phase != CONTAINER_RUNNING;

@@ -319,20 +319,6 @@ TEST(an_event_of_the_engine_does_not_cost_the_container)
     task_table_deinit(&table);
 }
 
-TEST(a_container_that_the_engine_refused_to_start_is_not_inherited)
-{
-    static struct task_table table;
-    struct task_entry *old = add_failed(&table, "slot=1"), *heir = add_failed(&table, "slot=1");
-
-    prepare(SPEC_OF_PROJECT, 0);
-    ck_assert_int_eq(desire(STATE(RUNNING)), TASK_OP_START);
-    (void)feed((struct task_event){ .type = TASK_EV_DONE, .result = TASK_RESULT_FATAL });
-    ck_assert(task_entry_may_bequeath(old, heir));
-    old->task.reason = t.reason;
-    ck_assert(!task_entry_may_bequeath(old, heir));
-    task_table_deinit(&table);
-}
-
 static const struct {
     const char *settings;
     bool kept;
