@@ -225,7 +225,8 @@ void doubt_await_disks(struct look *l, unsigned long long confirmed)
             continue;
         Skep__KeyValue *label = mirrors_set_label(l->arena, l->m, side->disk_id, true);
 
-        label->value = confirmed != 0 ? arena_printf(l->arena, "%llu", confirmed) : label->value;
+        if (label->value[0] == '\0') /* a later restore must not raise it above the disk's epoch */
+            label->value = arena_printf(l->arena, "%llu", confirmed);
         if (s != NULL && s->stored != NULL && s->disk != MIRROR_DISK(ABSENT) &&
             mirror_side_is_current(s->stored->own) && s->epoch > strtoull(label->value, NULL, 0))
             side->whole = l->forked = true; /* it may not be attached, and then cannot say so */

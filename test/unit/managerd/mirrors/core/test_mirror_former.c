@@ -194,6 +194,18 @@ TEST_LOOP(restored_managers_keep_the_writes_of_a_failover_that_they_missed, 0, 8
     ck_assert_uint_eq(drbd_disk_count(d, 0) + drbd_disk_count(d, 1) + drbd_disk_count(d, 2), 2);
 }
 
+TEST_LOOP(a_second_restore_does_not_forget_the_missed_failover, 0, 2)
+{
+    restore_after_failover(_i == 1);
+    restore(copy_of(&mirror()->base));
+    run_ms(60000);
+    power(1, true);
+    run_ms(60000);
+    ck_assert_msg(drbd_disk_count(d, 1) == 1, "n1's copy was deleted");
+    ck_assert_msg(!drbd_host_has_all(d, 1, "m1"), "n1's copy was overwritten");
+    ck_assert_int_eq(safety(), MIRROR_UNAVAILABLE);
+}
+
 static void describe_holders(Skep__MirrorSupport *support)
 {
     for (size_t i = 0; i < ARRAY_LEN(nodes); i += 2) {
