@@ -1,6 +1,8 @@
 #include "agentd/volumes/reserve.h"
 
 #include <fcntl.h>
+#include <stdbool.h>
+#include <stdint.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>

@@ -8,6 +8,7 @@
 #define SKEP_MANAGERD_MODEL_DISCARD_H
 
 #include "managerd/model/core.h"
+#include "proto/volume_steps.pb-c.h"
 
 /* Whether the data's present holder has shown that it has the data. */
 enum discard_proof { DISCARD_PROOF_AWAITED, DISCARD_PROOF_GIVEN, DISCARD_PROOF_FAILED };

@@ -166,7 +166,8 @@ static bool is_hidden(const struct disk_host *h, const Skep__VolumeStep *step)
 
 static bool is_proof(const Skep__VolumeStep *step)
 {
-    return step->action == ACTION(MARK) && step->expected->wanted_generation == 0;
+    return step->action == ACTION(MARK) && step->expected != NULL &&
+           step->expected->wanted_generation == 0;
 }
 
 /* Returns the step's volume with the wanted generation, or NULL if it is not the expected one. */

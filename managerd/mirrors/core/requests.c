@@ -210,7 +210,8 @@ static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
         doubt_await_disks(&l, 0);
     }
     /* DRBD on the host that is left knows only what its last peer lacked. */
-    ((Skep__MirrorSide *)mirror_side_on(l.m, active->node_id))->unproven |= returns;
+    if (returns && active != NULL)
+        ((Skep__MirrorSide *)mirror_side_on(l.m, active->node_id))->unproven = true;
     l.m->epoch += doubt_applies(s, m) ? EPOCH_GAP : 0;
     l.m->in_doubt = false;
     l.m->generation = store_cluster(s)->generation;

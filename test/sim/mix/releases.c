@@ -274,7 +274,8 @@ static bool try_release(struct life *l, struct trial *t, bool repairs)
     check_taken_back(l, t, r);
     const bool whole = r->state == VERDICT(TAKEN_BACK);
 
-    if (whole || !t->culprit->has_volume)
+    /* An outside event starts a failed migration again (docs/reference/services.md). */
+    if ((whole || !t->culprit->has_volume) && !(t->host_failed && t->culprit->role == MIGRATE))
         check_serves_again(l);
     return whole && t->before[MIGRATE] == 0;
 }

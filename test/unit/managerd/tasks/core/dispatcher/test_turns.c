@@ -36,7 +36,7 @@ static void report(const char *id, const char *assignments)
 
 static void add(const char *id)
 {
-    Skep__Task *t = fixture_task(&r.core.f, id, "web", (uint64_t)(id[0] - 'a' + 1));
+    Skep__Task *t = fixture_task(&r.core.f, id, "web", (uint64_t)id[0] - 'a' + 1);
 
     t->attempt = (uint64_t)(id[1] - '0');
     t->node_id = fixture_str(&r.core.f, "n1");

@@ -1,0 +1,236 @@
+/* Which failures do not count against a release, and how its rollback is watched. */
+#include "test/unit/managerd/releases/core/visited_shop.h"
+
+FIXTURE(open_shop, close_shop);
+
+/* ---- failures that do not count ---- */
+
+TEST_LOOP(failures_that_have_ended_do_not_count, 0, 12)
+{
+    per_second = (uint64_t[]){ 3, 10, 100 }[_i % 3];
+    send("web", "web:2", WEB);
+    visit(2);
+    noise_percent = 100;
+    visit(3 + _i / 3);
+    noise_percent = 0;
+    ends_as(RELEASE(PASSED), "");
+}
+
+/* A migration breaks the old tasks 0 to 19 s before the first new one serves. */
+TEST_LOOP(the_new_version_serves_in_the_end, 0, 60)
+{
+    per_second = (uint64_t[]){ 1, 3, 100 }[_i % 3];
+    const char *image = arena_printf(&arena, "slow-%d:2", 1 + _i / 3);
+
+    send("worker", "worker:2", "");
+    send("web", image, WEB);
+    broken = "web:1";
+    ends_as(RELEASE(PASSED), "");
+    has_image("web", image);
+    ck_assert_uint_eq(failing_percent(), 0);
+    if (_i / 3 >= 8)
+        ck_assert_int_eq(release()->rollback, ROLLBACK(UNWATCHED));
+}
+
+/* ---- the watch of the rollback ---- */
+
+#define YEARLY "replicated_job.max_concurrent=1 schedule.expression=@yearly"
+#define SLOWLY " update.delay=20s update.parallelism=1"
+
+TEST_LOOP(a_rollback_that_is_worse_is_undone, 0, 2)
+{
+    per_second = 10;
+    send("cleanup", "exit-1:1", YEARLY);
+    ends_as(RELEASE(PASSED), "");
+    send("cleanup", "exit-1:2", YEARLY); /* the history takes a job's rollback for an operator's */
+    send("extra", "extra:1", "");
+    send("web", "web:2", WEB SLOWLY);
+    visit(2);
+    broken = "web:1";
+    await_rollback();
+    if (_i == 1) {
+        world_change_leader(w);
+        traffic_deinit(&traffic);
+    }
+    ends_as(RELEASE(PASSED), "");
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNDONE));
+    contains(last_note(), "so Skep has deployed the release again");
+    has_image("web", "web:2");
+    has_image("extra", "extra:1");
+    ck_assert(!service_rolled_back(world_service(w, "web")));
+    ck_assert_uint_eq(failing_percent(), 0);
+}
+
+TEST(the_judge_steps_back_only_once)
+{
+    send("web", "web:2", WEB);
+    send("worker", "crash-10:2", "");
+    visit(10);
+    broken = "web:1";
+    await_rollback();
+    ends_as(RELEASE(FAILED), "worker");
+    contains(last_note(), "ctl stack history shop");
+    const uint64_t number = protected_project(w->store, "shop")->seen_number;
+
+    visit(200);
+    ck_assert_uint_eq(protected_project(w->store, "shop")->seen_number, number);
+    has_image("web", "web:2");
+    ck_assert_uint_eq(failing_percent(), 0);
+}
+
+TEST(a_partial_rollback_is_undone_too_but_the_release_stays_failed)
+{
+    send("db", "db:1", DATA "data");
+    ends_as(RELEASE(PASSED), "");
+    send("db", "db:2", DATA "data");
+    send("web", "web:2", WEB);
+    send("worker", "reject:2", "");
+    visit(7);
+    await_rollback();
+    broken = "web:1";
+    ends_as(RELEASE(FAILED), "");
+    ck_assert_msg(release()->rollback == ROLLBACK(UNDONE), "%d: %s", release()->rollback,
+                  last_note());
+    has_image("web", "web:2");
+    ck_assert(service_is_paused(world_service(w, "db")));
+}
+
+TEST_LOOP(a_former_version_that_fails_alike_clears_the_release, 0, 2)
+{
+    send("web", "web:2", WEB);
+    visit(3);
+    noise_percent = 100;
+    await_rollback();
+    visit(_i == 0 ? 8 : 0);
+    noise_percent = _i == 0 ? 0 : 100;
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    ck_assert_int_eq(release()->rollback, _i == 0 ? ROLLBACK(HELPED) : ROLLBACK(UNPROVEN));
+    contains(last_note(), "The release was probably not the cause");
+    has_image("web", "web:1");
+}
+
+TEST(a_former_version_that_does_not_run_is_not_called_back)
+{
+    protect(false);
+    send("worker", "crash-100:1", "");
+    visit(10);
+    protect(true);
+    send("worker", "worker:2", "");
+    send("web", "bad:2", WEB);
+    await_rollback();
+    visit(1);
+    struct store_iter it;
+    const Skep__Task *t = store_service_tasks(w->store, world_service(w, "worker")->id, &it);
+
+    while (!task_is_live(t))
+        t = store_iter_next(&it);
+    ck_assert(world_task_end(w, t->id, SKEP__TASK_STATE__TASK_FAILED));
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNPROVEN));
+    contains(last_note(), "The former version of worker does not run");
+}
+
+TEST(an_operators_change_ends_the_watch_of_the_rollback)
+{
+    send("web", "web:2", WEB SLOWLY);
+    visit(2);
+    broken = "web:1";
+    await_rollback();
+    ck_assert_int_eq(world_service_remove(w, "worker"), 0);
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    contains(last_note(), "It is not known whether");
+    has_image("web", "web:1");
+}
+
+/* _i == 1: the one good replica could not take the load of eight. */
+TEST_LOOP(a_condemned_replica_does_not_wait_for_its_successor, 0, 2)
+{
+    const char *web =
+        _i == 0 ? WEB SLOWLY : WEB SLOWLY " replicated.replicas=8 update.parallelism=7";
+
+    protect(false);
+    send("web", "slow-25:1", web);
+    visit(200);
+    protect(true);
+    send("web", "bad:2", web);
+    await_rollback();
+    visit(2);
+    ck_assert((failing_percent() == 0) == (_i == 0));
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+}
+
+TEST(a_former_version_gets_time_to_warm_up)
+{
+    per_second = 10;
+    send("web", "web:2", WEB);
+    send("worker", "crash-5:2", "");
+    await_rollback();
+    noise_percent = 100;
+    visit(12);
+    noise_percent = 0;
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    ck_assert_int_eq(release()->rollback, ROLLBACK(HELPED));
+}
+
+TEST(stopping_the_site_does_not_bring_the_release_back)
+{
+    send("web", "web:2", WEB);
+    send("worker", "crash-5:2", "");
+    await_rollback();
+    ck_assert_int_eq(world_service_run(w, "web", true), 0);
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    has_image("web", "web:1");
+}
+
+TEST(bursts_that_come_again_count)
+{
+    per_second = 10;
+    send("web", "web:2", WEB);
+    for (int i = 0; i < 3 && (i == 0 || release()->state == RELEASE(WATCHED)); i++) {
+        noise_percent = 0;
+        visit(9);
+        noise_percent = 100;
+        visit(3);
+    }
+    noise_percent = 0;
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+}
+
+TEST(a_bad_canary_is_taken_back_although_it_failed_beside_a_migration)
+{
+    send("migrate", "exit-1:1", ONCE);
+    ends_as(RELEASE(PASSED), "");
+    send("migrate", "exit-10:2", ONCE);
+    send("web", "bad:2", WEB " update.canary=1");
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+}
+
+TEST_LOOP(a_deployment_does_not_inherit_an_undone_or_suspended_watch, 0, 2)
+{
+    per_second = 10;
+    send("web", "web:2", WEB SLOWLY);
+    visit(2);
+    if (_i == 0)
+        report_fault("n1");
+    else
+        broken = "web:1";
+    for (int i = 0; i < 100 && release()->rollback != ROLLBACK(UNDONE); i++)
+        visit(1);
+    ck_assert(release_is_open(release()));
+    visit(_i == 0 ? 0 : 25);
+    send("worker", "crash-1:2", "");
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    has_image("worker", "worker:1");
+}
+
+TEST_LOOP(a_release_without_a_new_server_is_judged_too, 0, 2)
+{
+    send("migrate", "exit-1:1", ONCE);
+    ends_as(RELEASE(PASSED), "");
+    if (_i == 0)
+        send("migrate", "exit-1:2", ONCE);
+    else
+        send("web", "web:1", WEB " https.routes[0]=a.test:81");
+    noise_percent = 100;
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+}
