@@ -83,6 +83,7 @@ static void look_at_release(const struct release_look *l, struct findings *x)
     x->facts.requests = l->release->repairs ? REQUESTS_SOUND : release_requests(l);
     /* A release that changes only a route or a migration never gets a new task that serves. */
     x->facts.awaits_tasks = w->step_ms == l->env->now_ms && release_awaits_first_tasks(l);
+    x->facts.advances = release_has_advanced(l, l->env->now_ms - w->phase_ms);
     x->facts.site_fails = release_site_fails(l);
 }
 

@@ -90,6 +90,8 @@ bool release_member_ails(const struct release_look *l, const struct release_memb
 bool release_is_under_way(const struct release_look *l);
 /* Tells whether the old tasks may be all that visitors meet, of some service or of all. */
 bool release_awaits_first_tasks(const struct release_look *l);
+/* Tells whether a new task has begun to serve within that time. */
+bool release_has_advanced(const struct release_look *l, uint64_t within_ms);
 /* Tells whether the service has a task on a faulty host, or still waits for one that serves. */
 bool release_member_is_displaced(const struct release_look *l, const struct release_member *m);
 /* Tells whether a task of the release has yet to end, or one of the former version to start. */

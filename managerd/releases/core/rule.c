@@ -30,12 +30,13 @@ static enum release_step while_watching(const struct release_facts *f)
     return f->calm_ms >= RELEASE_WATCH_MS ? STEP_CONCLUDE : STEP_NONE;
 }
 
-/* The wait is limited, because a slow update or one with canaries keeps its old tasks for long. */
+/* The wait is limited, because an update with a long delay or with canaries keeps its old tasks for
+ * long. */
 static enum release_step while_replacing(const struct release_facts *f)
 {
     if (f->task_failed || f->calm_ms > 0)
         return STEP_COUNT_ANEW;
-    if (f->awaits_tasks)
+    if (f->awaits_tasks || f->advances)
         return STEP_AWAIT_TASKS;
     return f->phase_ms >= RELEASE_WATCH_MS ? STEP_COUNT_ANEW : STEP_NONE;
 }

@@ -41,6 +41,7 @@ struct release_facts {
     bool can_suspend;    /* the cluster's level can store that */
     bool task_failed;    /* a task of the version that is watched */
     bool awaits_tasks;   /* visitors still meet only old tasks, of some service or of all */
+    bool advances;       /* a new task has begun to serve in this phase */
     bool site_fails;     /* most of the very last requests have failed, however few they are */
     bool worse;          /* requests fail clearly more often than just before the rollback */
     bool undone;         /* a rollback was worse, so there is no way back */

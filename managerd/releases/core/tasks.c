@@ -102,6 +102,20 @@ bool release_awaits_first_tasks(const struct release_look *l)
     return !any_served;
 }
 
+bool release_has_advanced(const struct release_look *l, uint64_t within_ms)
+{
+    const int64_t since = l->env->wall_ns - (int64_t)within_ms * TEXT_NS_PER_MS;
+    struct store_iter it;
+
+    EACH_MEMBER (m, l) {
+        EACH_TASK (t, l, m, it) {
+            if (t->running_at > since && t->running_at <= l->env->wall_ns && is_new(l, m, t))
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool must_run(const struct release_member *m)
 {
     return !m->runs_once && !service_is_job(m->service->spec) &&

@@ -130,6 +130,7 @@ TEST_LOOP(seeds_with_releases_that_have_failed_pass, 0, 15)
         34545,               /* a failed migration is stopped and started */
         35280,               /* the last completed version leaves the history */
         33759,               /* the managers' backup has a mirror without sides */
+        53,    683,   825,   /* a watch that was suspended must end, and still know its migration */
     };
 
     ck_assert_str_eq(mix_run_releases(seeds[_i], NULL).broken, "");
