@@ -226,11 +226,12 @@ static void add_aside(struct ctl *c, const Skep__Volume *v, const Skep__Mirror *
                     copy->spared_until != 0 ? deleted_time(until, copy->spared_until) : "pruned"));
     }
     if (side != NULL)
-        (void)json_array_append_new(
-            rows, json_pack("{ssssssssssssss}", "ID", side->disk_id, "Name",
-                            v->spec->annotations->name, "Kind", "former side", "Node",
-                            side->hostname, "Size", size_text(&c->arena, m->size_bytes), "Taken",
-                            ago(c, side->since), "Until", "two sides are current"));
+        (void)json_array_append_new(rows, json_pack("{ssssssssssssss}", "ID", side->disk_id, "Name",
+                                                    v->spec->annotations->name, "Kind",
+                                                    "former side", "Node", side->hostname, "Size",
+                                                    size_text(&c->arena, m->size_bytes), "Taken",
+                                                    ago(c, side->since), "Until",
+                                                    "its host deletes it after the catch-up"));
 }
 
 static int list_copies(struct ctl *c, bool aside)
