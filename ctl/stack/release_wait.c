@@ -257,7 +257,10 @@ int release_wait(const struct release_wait *o, struct err *e)
     const int rc = watch_run(ctl_context(c), &watch, e);
     const Skep__Release *r = w.release;
 
-    if (rc == WATCH_TIMED_OUT && !o->start_failed && (r == NULL || r->state == RELEASE(WATCHED))) {
+    /* A watch that a host has prolonged fails no command, since 0.6.0 ended it with success. */
+    const bool is_plain = r == NULL || (r->state == RELEASE(WATCHED) && r->resumed_at == 0);
+
+    if (rc == WATCH_TIMED_OUT && !o->start_failed && is_plain) {
         report_outcome(c, NULL, OUTCOME_TIMED_OUT);
         return err_set(e, ERR_PRECONDITION,
                        "the release has no verdict within --wait-timeout; the cluster goes on "
