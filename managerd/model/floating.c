@@ -5,6 +5,7 @@
 #include "common/model/level.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
+#include "managerd/model/constraint.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/visitors.h"
 #include "managerd/store/each.h"
@@ -141,13 +142,8 @@ bool floating_lacks_reports(const struct store *s, const char *address)
 
 bool floating_excludes(const Skep__Node *node)
 {
-    const Skep__Annotations *an = node != NULL ? object_annotations(&node->base) : NULL;
-
-    for (size_t i = 0; an != NULL && i < an->n_labels; i++) {
-        if (strcmp(an->labels[i]->key, FLOATING_LABEL) == 0)
-            return strcmp(an->labels[i]->value, "none") == 0;
-    }
-    return false;
+    return node != NULL &&
+           strcmp(node_property_value(node, NODE_PROPERTY_LABEL, FLOATING_LABEL), "none") == 0;
 }
 
 const Skep__FloatingAttempt *floating_attempt(const Skep__FloatingAddress *f, const char *node_id)
@@ -161,11 +157,30 @@ const Skep__FloatingAttempt *floating_attempt(const Skep__FloatingAddress *f, co
 
 const char *floating_attempt_text(const Skep__FloatingAddress *f, const char *node_id)
 {
-    static const char *const texts[] = { "was refused by the provider",
-                                         "failed more requests than the holder before it" };
     const Skep__FloatingAttempt *e = floating_attempt(f, node_id);
 
-    return e != NULL ? texts[MIN((size_t)e->outcome, ARRAY_LEN(texts) - 1)] : NULL;
+    if (e != NULL && e->outcome == FLOATING_OUTCOME(REFUSED))
+        return "was refused by the provider";
+    return e != NULL ? "failed more requests than the holder before it" : NULL;
+}
+
+bool floating_is_rejected(const Skep__FloatingAddress *f)
+{
+    return floating_attempt(f, f->node_id) != NULL;
+}
+
+void floating_forget_holder(struct arena *a, const struct store *s, Skep__FloatingAddress *f)
+{
+    const Skep__FloatingAddress old = *f;
+
+    f->n_tried = 0;
+    f->tried = NULL;
+    for (size_t i = 0; i < old.n_tried; i++) {
+        const Skep__Node *node = store_node(s, old.tried[i]->node_id);
+
+        if (node != NULL && strcmp(node->id, f->node_id) != 0)
+            LIST_ADD(a, f->n_tried, f->tried, old.tried[i]);
+    }
 }
 
 /* A hook needs no link. Without one, a host outside the address's subnet may still be on its cable,
@@ -199,100 +214,73 @@ const char *floating_obstacle(struct arena *a, const struct store *s, const Skep
     return obstacle_of(a, node, address, has_routes, needs_link(s, address));
 }
 
-/* A host that still has the address needs no move. A worker's loss is noticed sooner than a
- * manager's, which may take an election first. */
-static int rank_of(const Skep__Node *node, const Skep__FloatingAddress *f, const char *address,
-                   const char *beside)
+/* An address only moves upwards in this order, so it cannot go back and forth. A refused host comes
+ * before a failed one, because asking the provider again moves no visitor. */
+enum standing { UNABLE, FAILED, REFUSED, UNFIT, FORMER, SOUND };
+
+static enum standing standing_of(const struct store *s, const Skep__FloatingAddress *f,
+                                 const Skep__Node *node, bool has_routes, bool link_needed)
+{
+    if (node == NULL)
+        return UNABLE;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__FloatingAttempt *e = floating_attempt(f, node->id);
+    const bool is_lost = node_is_down(store_node(s, f->node_id)) ||
+                         (!f->arrived && node_is_down(store_node(s, f->former_node_id)));
+    const bool steps_back = f->n_tried > 0 && f->before != NULL &&
+                            strcmp(f->before->node_id, node->id) == 0 &&
+                            (f->arrived || strcmp(f->former_node_id, node->id) != 0);
+    Skep__Node seen = *node;
+
+    /* A step back overlooks a drain or a mild verdict, but not both. */
+    if (steps_back && node_is_drained(node) && !floating_excludes(node))
+        seen.spec = NULL;
+    else if (is_lost || (steps_back && !node_unfit_for_tasks(node)))
+        seen.fitness = NULL; /* an unfit holder is better than none */
+    if (obstacle_of(&a, &seen, f->address, has_routes, link_needed) != NULL)
+        return UNABLE;
+    if (e != NULL)
+        return e->outcome == FLOATING_OUTCOME(REFUSED) ? REFUSED : FAILED;
+    if (node_is_drained(node) || node_unfit_for_visitors(node))
+        return steps_back ? FORMER : UNFIT;
+    /* After so many hosts, the cause lies elsewhere. */
+    return f->n_tried >= FLOATING_TRIED_MAX && floating_is_rejected(f) ? FAILED : SOUND;
+}
+
+/* Orders hosts of one standing. Tried hosts take turns. A host that still has the address needs no
+ * move. A worker's loss is noticed sooner than a manager's, which may take an election first. */
+static size_t rank_of(const Skep__Node *node, const Skep__FloatingAddress *f, const char *beside)
 {
     bool is_active = node->spec == NULL ||
                      node->spec->availability == SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
 
-    return 32 * !node_unfit_for_visitors(node) + 16 * (floating_attempt(f, node->id) == NULL) +
-           8 * floating_is_on(node, address) + 4 * is_active + 2 * (strcmp(node->id, beside) == 0) +
-           (node->manager == NULL);
-}
-
-static bool has_just_failed(const Skep__FloatingAddress *f, const char *node_id)
-{
-    return floating_attempt(f, node_id) != NULL && !floating_attempt(f, node_id)->earlier;
-}
-
-/* Tells whether the host to which the visitors go is down. */
-static bool is_lost(const struct store *s, const Skep__FloatingAddress *f)
-{
-    const bool is_refused = f->phase == FLOATING_PHASE(REJECTED) && !f->arrived;
-
-    return node_is_down(store_node(s, is_refused ? f->former_node_id : f->node_id));
-}
-
-/* Tells whether the node has no obstacle but a drain, a label or a verdict. */
-static bool may_serve(struct arena *a, const struct store *s, const Skep__Node *node,
-                      const char *address, bool has_routes)
-{
-    if (node == NULL)
-        return false;
-    Skep__Node seen = *node;
-
-    seen.spec = NULL;
-    seen.fitness = NULL;
-    return floating_obstacle(a, s, &seen, address, has_routes) == NULL;
-}
-
-/* Returns a host for an address without candidates. Say that n1 is drained, and n2 and n3 fail: n1
- * gets it back. If n1 fails too, the cause lies elsewhere, and it ends on n2. Refused hosts take
- * turns instead, which moves no visitor, because the provider may only be down. */
-static const Skep__Node *last_resort(struct arena *a, const struct store *s,
-                                     const Skep__FloatingAddress *f, bool has_routes)
-{
-    const Skep__Node *holder = store_node(s, f->node_id);
-    const Skep__Node *former = f->before != NULL ? store_node(s, f->before->node_id) : NULL;
-    const bool is_sound = floating_obstacle(a, s, holder, f->address, has_routes) == NULL;
-    const bool is_dead = is_lost(s, f) || !may_serve(a, s, holder, f->address, has_routes);
-    const bool has_left = former != NULL && former != holder &&
-                          (f->arrived || strcmp(f->former_node_id, former->id) != 0);
-
-    if (f->phase != FLOATING_PHASE(REJECTED) && !is_dead)
-        return NULL;
-    if (has_left && !has_just_failed(f, former->id) && !floating_excludes(former) &&
-        may_serve(a, s, former, f->address, has_routes))
-        return former;
     for (size_t i = 0; i < f->n_tried; i++) {
-        const Skep__Node *node = store_node(s, f->tried[i]->node_id);
-        const bool was_refused = f->tried[i]->outcome == SKEP__FLOATING_ATTEMPT__OUTCOME__REFUSED;
-
-        if ((is_dead || (f->arrived ? !is_sound : was_refused)) && node != holder &&
-            floating_obstacle(a, s, node, f->address, has_routes) == NULL)
-            return node;
+        if (strcmp(f->tried[i]->node_id, node->id) == 0)
+            return f->n_tried - i;
     }
-    return NULL;
+    return 8 * floating_is_on(node, f->address) + 4 * is_active +
+           2 * (strcmp(node->id, beside) == 0) + (node->manager == NULL);
 }
 
-const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
-                                     bool has_routes)
+const Skep__Node *floating_successor(const struct store *s, const Skep__FloatingAddress *f,
+                                     const char *beside, bool has_routes)
 {
-    CLEANUP_ARENA struct arena a = { 0 };
-    const Skep__FloatingAddress *f = floating_find(s, address);
     const Skep__Node *best = NULL;
-    bool link_needed = needs_link(s, address);
+    const bool link_needed = needs_link(s, f->address);
+    enum standing highest = UNABLE;
 
-    if (floating_owner(s, address) != NULL) /* an announcement would cut that host off */
+    if (floating_owner(s, f->address) != NULL) /* an announcement would cut that host off */
         return NULL;
-    if (f != NULL && f->n_tried == FLOATING_TRIED_MAX && !f->tried[0]->earlier &&
-        f->phase == FLOATING_PHASE(REJECTED))
-        return last_resort(&a, s, f, has_routes);
     EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
-        Skep__Node seen = *node;
+        const enum standing own = standing_of(s, f, node, has_routes, link_needed);
 
-        /* An unfit holder is better than none. */
-        if (f != NULL && is_lost(s, f))
-            seen.fitness = NULL;
-        if ((f != NULL && strcmp(f->node_id, node->id) == 0) || has_just_failed(f, node->id) ||
-            obstacle_of(&a, &seen, address, has_routes, link_needed) != NULL)
+        if (own == UNABLE || own < highest || strcmp(f->node_id, node->id) == 0)
             continue;
-        if (best == NULL || rank_of(node, f, address, beside) > rank_of(best, f, address, beside))
+        if (own > highest || rank_of(node, f, beside) > rank_of(best, f, beside))
             best = node;
+        highest = own;
     }
-    return best != NULL || f == NULL ? best : last_resort(&a, s, f, has_routes);
+    return best;
 }
 
 /* ---- where it belongs ---- */
@@ -308,12 +296,11 @@ bool floating_is_served_by(const Skep__Node *node, const char *address)
            floating_status(node, address)->error[0] == '\0';
 }
 
-static void give(const struct store *s, Skep__FloatingAddress *f, const Skep__Node *next)
+static void give(struct arena *a, const struct store *s, Skep__FloatingAddress *f,
+                 const Skep__Node *next)
 {
     /* Until the address has arrived at a holder, visitors still go to the one before. */
-    bool former_stays =
-        !f->arrived && (f->former_node_id[0] != '\0' || f->phase == FLOATING_PHASE(REJECTED));
-    const Skep__FloatingAttempt *again = next != NULL ? floating_attempt(f, next->id) : NULL;
+    bool former_stays = !f->arrived && (f->former_node_id[0] != '\0' || floating_is_rejected(f));
 
     f->arrived = false;
     if (!former_stays && (floating_awaits_hook(s, f) ||
@@ -321,24 +308,24 @@ static void give(const struct store *s, Skep__FloatingAddress *f, const Skep__No
         f->former_node_id = f->node_id;
     f->node_id = next != NULL ? next->id : (char *)"";
     /* While refused hosts take turns, nobody should wait for the hook or count on it. */
-    f->hook_error = again != NULL && !again->earlier ? again->error : (char *)"";
-    f->phase = next != NULL ? FLOATING_PHASE(WATCHED) : FLOATING_PHASE(SETTLED);
+    if (!former_stays || !floating_is_rejected(f))
+        f->hook_error = (char *)"";
+    floating_forget_holder(a, s, f);
 }
 
 static void place(struct arena *a, const struct store *s, Skep__FloatingAddress *f,
                   const char *beside, bool has_routes)
 {
     const Skep__Node *holder = store_node(s, f->node_id);
+    const bool link_needed = needs_link(s, f->address);
+    const enum standing now = standing_of(s, f, holder, has_routes, link_needed);
+    const Skep__Node *next = now < SOUND ? floating_successor(s, f, beside, has_routes) : NULL;
+    const enum standing then = standing_of(s, f, next, has_routes, link_needed);
 
-    if (f->phase == FLOATING_PHASE(REJECTED) ||
-        floating_obstacle(a, s, holder, f->address, has_routes) != NULL) {
-        const Skep__Node *next = floating_successor(s, f->address, beside, has_routes);
-
-        /* A holder that still runs is better than none. */
-        if (next != NULL || node_is_down(holder)) {
-            give(s, f, next);
-            holder = next;
-        }
+    /* Refused hosts take turns, because the provider may only be down. */
+    if (then > now || (then == REFUSED && now == REFUSED) || node_is_down(holder)) {
+        give(a, s, f, next);
+        holder = next;
     }
     f->hostname = (char *)(holder != NULL ? object_name(&holder->base) : "");
     if (floating_awaits_hook(s, f))

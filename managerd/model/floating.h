@@ -9,7 +9,7 @@
 
 #define FLOATING_HOOK_DIR "/etc/skep/floating-hooks"
 #define FLOATING_LABEL "floating-address" /* a node's; the value "none" excludes it */
-#define FLOATING_PHASE(name) SKEP__FLOATING_ADDRESS__PHASE__##name
+#define FLOATING_OUTCOME(name) SKEP__FLOATING_ATTEMPT__OUTCOME__##name
 
 enum { FLOATING_ADDRESSES_MAX = 2, FLOATING_OWN_ADDRESSES_MAX = 32, FLOATING_TRIED_MAX = 16 };
 
@@ -38,14 +38,19 @@ bool floating_excludes(const Skep__Node *node);
 const Skep__FloatingAttempt *floating_attempt(const Skep__FloatingAddress *f, const char *node_id);
 /* Says what that entry says, in words that continue the node's name. Returns NULL without one. */
 const char *floating_attempt_text(const Skep__FloatingAddress *f, const char *node_id);
+/* Tells whether the holder is on that list. It then keeps the address until a better host is found.
+ */
+bool floating_is_rejected(const Skep__FloatingAddress *f);
+/* Takes the holder off that list, and also the nodes that were removed. */
+void floating_forget_holder(struct arena *a, const struct store *s, Skep__FloatingAddress *f);
 /* Returns NULL if the node can hold the address now. Otherwise it returns why not, in words that
  * continue the node's name. */
 const char *floating_obstacle(struct arena *a, const struct store *s, const Skep__Node *node,
                               const char *address, bool has_routes);
 /* Returns the node that can best take the address over from its holder, or NULL. `beside` is the id
  * of a node that holds another address, or "". A host that was tried is only a last resort. */
-const Skep__Node *floating_successor(const struct store *s, const char *address, const char *beside,
-                                     bool has_routes);
+const Skep__Node *floating_successor(const struct store *s, const Skep__FloatingAddress *f,
+                                     const char *beside, bool has_routes);
 /* Tells whether the provider has yet to follow. Until then, former_node_id names the host to which
  * it last sent the visitors, even if that is down, removed, or the holder again. */
 bool floating_awaits_hook(const struct store *s, const Skep__FloatingAddress *f);

@@ -146,8 +146,6 @@ void control_floating_await_hook(const struct control_env *env, Skep__Cluster *c
         f->arrived &= same_hook;
         f->hook_error = (char *)"";
         f->n_tried = 0;
-        if (!f->arrived && f->phase == FLOATING_PHASE(REJECTED))
-            f->phase = FLOATING_PHASE(WATCHED);
         cluster->floating[i] = f;
     }
 }

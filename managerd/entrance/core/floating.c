@@ -18,7 +18,6 @@
 #include "managerd/store/levels.h"
 
 #define ROLE(name) SKEP__FLOATING_ASSIGNMENT__ROLE__##name
-#define OUTCOME(name) SKEP__FLOATING_ATTEMPT__OUTCOME__##name
 
 enum { CALL_KEY_BYTES = 160, REPORTS_MS = 5000, POLL_MS = 1000 };
 enum { MINUTE_MS = 60 * 1000, PROOF_REQUESTS = 20 };
@@ -243,7 +242,7 @@ void floating_end_call(struct floating *f, const char *error, bool refused, uint
 
 /* ---- the result of a move ---- */
 
-enum step { STAY, REJECT, FORGET_REFUSAL, SETTLE, CLOSE };
+enum step { STAY, REJECT, FORGET_REFUSAL, SETTLE };
 
 struct facts {
     bool has_failed, holder_is_sound;
@@ -277,57 +276,37 @@ static enum step choose(const Skep__FloatingAddress *r, const struct facts *x)
 {
     const Skep__FloatingAttempt *own = floating_attempt(r, r->node_id);
 
-    if (x->has_failed)
-        return REJECT;
-    if (!r->arrived)
-        return STAY;
-    if (own != NULL && own->outcome == OUTCOME(REFUSED))
+    if (r->arrived && own != NULL && own->outcome == FLOATING_OUTCOME(REFUSED))
         return FORGET_REFUSAL;
-    /* A drained or unfit holder that has the address back must not pass it to the same hosts. */
-    if (r->phase == FLOATING_PHASE(SETTLED))
-        return x->holder_is_sound ? CLOSE : STAY;
-    if (r->before == NULL || x->after.requests - x->after.failed >= PROOF_REQUESTS)
+    /* A step back is the last one. `before` stays, or a drained holder would begin anew. */
+    if (r->arrived && r->before != NULL && strcmp(r->before->node_id, r->node_id) == 0)
+        return x->holder_is_sound ? SETTLE : STAY;
+    if (x->has_failed)
+        return own == NULL ? REJECT : STAY;
+    if (!r->arrived || r->before == NULL)
+        return STAY;
+    if (x->after.requests - x->after.failed >= PROOF_REQUESTS)
         return SETTLE;
-    if (r->phase == FLOATING_PHASE(WATCHED))
+    if (own == NULL)
         return x->age_ms >= FLOATING_WATCH_MS ? SETTLE : STAY;
     return x->after.requests > 0 && x->after.failed == 0 ? SETTLE : STAY;
 }
 
-/* Each step takes the holder off the list. If it has failed during this move and works now, the
- * cause lay elsewhere, so the hosts that have failed alike go too. */
-static void apply(struct arena *a, Skep__FloatingAddress *r, enum step step)
+static void apply(struct arena *a, const struct store *s, Skep__FloatingAddress *r, enum step step)
 {
-    const Skep__FloatingAddress old = *r;
-    const Skep__FloatingAttempt *own = floating_attempt(r, r->node_id);
-    const bool clears = step != REJECT && own != NULL && !own->earlier;
-
-    r->n_tried = 0;
-    r->tried = NULL;
-    for (size_t i = step == REJECT && own == NULL && old.n_tried == FLOATING_TRIED_MAX;
-         i < old.n_tried; i++) {
-        Skep__FloatingAttempt *e = arena_dup(a, old.tried[i], sizeof(*e));
-        const bool is_alike = (e->outcome == OUTCOME(REFUSED)) == (step == FORGET_REFUSAL);
-
-        e->earlier |= step == CLOSE;
-        if (old.tried[i] != own && !(clears && is_alike && !e->earlier))
-            LIST_ADD(a, r->n_tried, r->tried, e);
-    }
+    if (step == SETTLE && floating_is_rejected(r)) /* it serves again: the cause lay elsewhere */
+        r->n_tried = 0;
+    if (step == SETTLE)
+        r->before = NULL;
+    floating_forget_holder(a, s, r);
     if (step == REJECT) {
         Skep__FloatingAttempt *e = MESSAGE_NEW(a, floating_attempt);
 
         e->node_id = r->node_id;
-        e->outcome = r->arrived ? OUTCOME(FAILED) : OUTCOME(REFUSED);
-        e->error = r->arrived ? (char *)"" : r->hook_error;
+        e->outcome = r->arrived ? FLOATING_OUTCOME(FAILED) : FLOATING_OUTCOME(REFUSED);
         LIST_ADD(a, r->n_tried, r->tried, e);
-        r->phase = FLOATING_PHASE(REJECTED);
-    } else if (step == FORGET_REFUSAL) {
-        r->phase = FLOATING_PHASE(WATCHED);
-    } else {
-        r->phase = FLOATING_PHASE(SETTLED);
-        r->before = NULL;
     }
-    ASSERT((r->phase == FLOATING_PHASE(REJECTED)) == (floating_attempt(r, r->node_id) != NULL));
-    ASSERT(r->phase == FLOATING_PHASE(REJECTED) || r->arrived);
+    ASSERT(floating_is_rejected(r) ? step == REJECT : r->arrived);
 }
 
 static void judge_move(struct floating *f, struct memo *m, struct arena *a,
@@ -358,7 +337,7 @@ static void judge_move(struct floating *f, struct memo *m, struct arena *a,
     const enum step step = choose(r, &x);
 
     if (step != STAY)
-        apply(a, r, step);
+        apply(a, s, r, step);
 }
 
 /* ---- the core ---- */

@@ -86,12 +86,14 @@ static void add_floating(struct loss *l)
             continue;
         }
         entrance->next_hostname = arena_strdup(l->arena, next->hostname);
+        const bool stays = now != NULL && strcmp(now->node_id, next->node_id) == 0;
+
         /* A holder that is not ready keeps the address only because no other host can take it. Nor
-         * is a host counted on that has failed with this address. */
+         * is a move counted on to a host that has failed with this address. */
         if (!node_is_ready(store_node(s, next->node_id)) ||
-            floating_attempt(next, next->node_id) != NULL)
+            (!stays && floating_attempt(now, next->node_id) != NULL))
             entrance->fate = FATE(STRANDED);
-        else if (!awaits_hook && now != NULL && strcmp(now->node_id, next->node_id) == 0)
+        else if (!awaits_hook && stays)
             entrance->fate = FATE(STAYS);
         else
             entrance->fate = FATE(MOVES);

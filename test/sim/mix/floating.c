@@ -101,7 +101,7 @@ void mix_floating_event(struct life *l, const struct store_event *ev)
         return;
     for (struct member *m = l->members; m < l->members + ROLES; m++)
         mix_note_moment(l, m, MIX_FLOATING);
-    if (((const Skep__Cluster *)ev->before)->floating[0]->phase == FLOATING_PHASE(REJECTED))
+    if (floating_is_rejected(((const Skep__Cluster *)ev->before)->floating[0]))
         return; /* E4 judges that */
     if (is_fit(store_node(s, holder_in(ev->before))) && !life_may_predate(l, l->floating.cause_ms))
         life_break(l, "E2: the floating address has left %s without a cause",

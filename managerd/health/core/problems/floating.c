@@ -118,7 +118,7 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
         node = store_node(s->store, f->former_node_id);
     const Skep__FloatingStatus *status = floating_status(node, f->address);
     const bool is_unwanted =
-        node_is_drained(node) || floating_excludes(node) || f->phase == FLOATING_PHASE(REJECTED);
+        node_is_drained(node) || floating_excludes(node) || floating_is_rejected(f);
 
     if (node_is_ready(node) && is_unwanted && status != NULL && status->error[0] == '\0' &&
         visitors_fault(node, has_routes) == NULL && !is_misrouted(s, f, has_routes))
@@ -136,7 +136,7 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
 {
     const char *summary = arena_printf(s->arena, "may lose the visitors of %s", f->address);
     const Skep__Node *owner = floating_owner(s->store, f->address);
-    const Skep__Node *next = floating_successor(s->store, f->address, "", has_routes);
+    const Skep__Node *next = floating_successor(s->store, f, "", has_routes);
     const Skep__Problem *p = NULL;
 
     if (owner != NULL)
@@ -204,7 +204,7 @@ void find_in_floating(struct scan *s, const void *object)
         const char *why = floating_obstacle(s->arena, s->store, store_node(s->store, f->node_id),
                                             f->address, has_routes);
 
-        if (why == NULL && f->arrived && f->phase == FLOATING_PHASE(REJECTED))
+        if (why == NULL && f->arrived)
             why = floating_attempt_text(f, f->node_id);
         if (why != NULL) {
             find_unserved(s, f, why, has_routes);

@@ -247,7 +247,7 @@ TEST_LOOP(the_address_arrives_when_a_provider_that_refused_all_is_back, 0, 6)
     hosts[3] = SERVES;
     run(120);
     ck_assert_str_eq(trail, "3");
-    ck_assert_uint_eq(record()->n_tried, 0);
+    ck_assert_ptr_null(floating_attempt(record(), "n3"));
 }
 
 TEST(a_provider_that_is_down_during_the_second_move_does_not_end_it)
@@ -316,7 +316,7 @@ static const struct {
     { DRAIN, SERVES, CUT_OFF, CUT_OFF, "231", "unserved: Its holder n1 is drained" },
     { DRAIN, SERVES, CUT_OFF, REFUSED, "21", COMMAND },
     { "fitness.verdict=NO_VISITORS", SERVES, CUT_OFF, CUT_OFF, "231", COMMAND },
-    { DRAIN, CUT_OFF, CUT_OFF, CUT_OFF, "2312", COMMAND },
+    { DRAIN, CUT_OFF, CUT_OFF, CUT_OFF, "231", COMMAND },
     { DRAIN, NO_VISITORS, NO_VISITORS, NO_VISITORS, "2", "" },
 };
 
@@ -337,7 +337,8 @@ TEST_LOOP(a_move_that_harms_the_visitors_is_followed_by_another, 0, 2 * ARRAY_LE
 }
 
 static const char *const lapses[] = { "status.state=NODE_DISCONNECTED",
-                                      "description.proxy_fails=true", STATUS "error=gone" };
+                                      "description.proxy_fails=true", STATUS "error=gone",
+                                      "fitness.verdict=NO_VISITORS" };
 
 TEST_LOOP(a_former_holder_that_has_the_address_back_gives_it_up_when_it_stops_serving, 0,
           ARRAY_LEN(lapses))
@@ -350,6 +351,25 @@ TEST_LOOP(a_former_holder_that_has_the_address_back_gives_it_up_when_it_stops_se
     change("n1", lapses[_i]);
     run(300);
     ck_assert_str_eq(trail, "2312");
+}
+
+TEST(an_unfit_former_holder_gives_the_address_up_when_it_gets_worse)
+{
+    hosts[2] = hosts[3] = CUT_OFF;
+    change("n1", "fitness.verdict=NO_VISITORS");
+    run(300);
+    change("n1", "fitness.verdict=NO_TASKS");
+    run(300);
+    ck_assert_str_eq(trail, "2312");
+}
+
+TEST(a_rejected_holder_keeps_the_address_when_another_host_is_lost)
+{
+    hosts[2] = hosts[3] = CUT_OFF;
+    change("n1", DOWN);
+    run(300);
+    ck_assert_int_eq(fate_without("n2"), FATE(STAYS));
+    ck_assert_int_eq(fate_without("n3"), FATE(STRANDED));
 }
 
 TEST(refused_hosts_go_on_taking_turns_when_one_cannot_add_the_address)
@@ -426,7 +446,7 @@ TEST_LOOP(the_printed_command_tries_the_hosts_again, 0, 2)
     give_command();
     run(300);
     ck_assert_str_eq(trail, _i == 0 ? "232" : "2312");
-    ck_assert_str_eq(status(), "");
+    ck_assert_ptr_null(strstr(status(), "unserved"));
 }
 
 TEST(a_large_cluster_stops_when_the_list_is_full)
@@ -441,6 +461,6 @@ TEST(a_large_cluster_stops_when_the_list_is_full)
     change("n3", DOWN);
     change("n1", DOWN);
     run(900);
-    ck_assert_uint_eq(record()->n_tried, FLOATING_TRIED_MAX);
+    ck_assert_uint_eq(record()->n_tried + !floating_is_rejected(record()), FLOATING_TRIED_MAX);
     ck_assert_uint_lt(calls, 120);
 }
