@@ -309,6 +309,7 @@ static void count_for_host(struct reporter *r, struct traffic_counts c, uint64_t
         c.served += c.failures[of_tasks[i]];
         c.failures[of_tasks[i]] = 0;
     }
+    c.stalled = c.unanswered = 0; /* they also hang while a task waits for its database */
     recent_add(&r->recent, &c, span_ms, now_ms);
 }
 
