@@ -258,8 +258,8 @@ static size_t rank_of(const Skep__Node *node, const Skep__FloatingAddress *f, co
         if (strcmp(f->tried[i]->node_id, node->id) == 0)
             return f->n_tried - i;
     }
-    return 8 * floating_is_on(node, f->address) + 4 * is_active +
-           2 * (strcmp(node->id, beside) == 0) + (node->manager == NULL);
+    return 16 * !visitors_may_be_shut_out(node->fitness) + 8 * floating_is_on(node, f->address) +
+           4 * is_active + 2 * (strcmp(node->id, beside) == 0) + (node->manager == NULL);
 }
 
 const Skep__Node *floating_successor(const struct store *s, const Skep__FloatingAddress *f,

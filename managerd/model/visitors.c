@@ -27,6 +27,11 @@ const char *visitors_obstacle(const Skep__Node *node, bool has_routes)
     return node_is_drained(node) ? "is drained" : visitors_fault(node, has_routes);
 }
 
+bool visitors_may_be_shut_out(const Skep__Fitness *f)
+{
+    return f != NULL && f->fault == HOST_CHECK(NONE) && f->symptom != NULL;
+}
+
 bool visitors_have_routes(const struct store *s)
 {
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;

@@ -11,6 +11,9 @@ const char *visitors_obstacle(const Skep__Node *node, bool has_routes);
 /* Returns only those obstacles by which a visitor of a running host would fail. */
 const char *visitors_fault(const Skep__Node *node, bool has_routes);
 extern const char visitors_no_proxy[]; /* one of these; a broken ingress network comes first */
+/* Tells whether the host's ports have never answered its neighbours, which is stored as a symptom
+ * without a fault. A firewall may admit only visitors, so this is no obstacle. `f` may be NULL. */
+bool visitors_may_be_shut_out(const Skep__Fitness *f);
 /* Tells whether any service has a route. It visits every service. */
 bool visitors_have_routes(const struct store *s);
 

@@ -138,6 +138,9 @@ static bool blame_entrance(struct round *r, struct host *from, struct host *to,
                            const Skep__HostCheck *c)
 {
     (void)r;
+    if (c->result == CHECK_RESULT(PASSES) ||
+        (c->result == CHECK_RESULT(NEVER_PASSED) && to->entrance == NULL))
+        to->entrance = c;
     if (fails(c, to) && from->blamed[HOST_CHECK(PATH)] == NULL)
         to->blamed[c->kind] = c;
     return to->blamed[c->kind] != NULL;

@@ -8,6 +8,7 @@
 #include "common/backoff.h"
 #include "managerd/fitness/core/internal.h"
 #include "managerd/model/fitness.h"
+#include "managerd/model/visitors.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
@@ -307,7 +308,22 @@ static bool differs(const Skep__Fitness *a, const Skep__Fitness *b)
     if (a->verdict != b->verdict || a->since != b->since)
         return true;
     return a->fault != b->fault || a->recovering != b->recovering ||
-           strcmp(a->restraint, b->restraint) != 0;
+           strcmp(a->restraint, b->restraint) != 0 ||
+           visitors_may_be_shut_out(a) != visitors_may_be_shut_out(b);
+}
+
+/* Without a report, as on a new leader, the stored note stays. */
+static void note_closed(const struct round *r, struct host *h)
+{
+    const bool has_no_overlay = h->overlay == OVERLAY_NEVER_WORKED; /* its verdict takes longer */
+    const bool is_closed = h->entrance != NULL ? h->entrance->result != CHECK_RESULT(PASSES)
+                                               : visitors_may_be_shut_out(h->stored);
+
+    if ((has_no_overlay || is_closed) && phase_of(&h->next) == HEALTHY &&
+        level_of_cluster(r->env->store) >= LEVEL_8) {
+        h->next.symptom = MESSAGE_NEW(r->arena, symptom);
+        h->next.symptom->cause = has_no_overlay ? SYMPTOM(OVERLAY_SILENT) : SYMPTOM(PORT_SILENT);
+    }
 }
 
 static void store_verdict_of(const struct round *r, struct host *h, struct store_tx *tx)
@@ -321,7 +337,8 @@ static void store_verdict_of(const struct round *r, struct host *h, struct store
         f->relapses = is_relapse ? old->relapses + 1 : 0;
     if (f->verdict != old->verdict && (f->verdict != FITNESS(FIT) || !node_is_drained(&node)))
         f->since = r->env->wall_ns;
-    node.fitness = f->since != 0 || f->fault != HOST_CHECK(NONE) ? f : NULL;
+    note_closed(r, h);
+    node.fitness = f->since != 0 || f->fault != HOST_CHECK(NONE) || f->symptom != NULL ? f : NULL;
     if (differs(f, old))
         store_tx_update(tx, &node.base, node.meta->version, 0);
 }

@@ -25,7 +25,15 @@ static struct floating *core;
 static struct arena arena;
 static struct traffic traffic;
 static struct id service_id;
-static enum { SERVES, REFUSED, TIMES_OUT, CUT_OFF, NO_VISITORS, TASKS_FAIL } hosts[HOSTS];
+static enum {
+    SERVES,
+    REFUSED,
+    TIMES_OUT,
+    CUT_OFF,
+    NO_VISITORS,
+    TASKS_FAIL,
+    TASKS_HANG
+} hosts[HOSTS];
 static unsigned at, calls; /* the visitors go to `at` */
 static char trail[32];     /* the hosts to which they have gone */
 
@@ -81,6 +89,7 @@ static void visit(unsigned host)
 
     c.failures[PROXY_REASON(CONNECTION_TIMEOUT)] = hosts[host] == CUT_OFF ? 3 : 0;
     c.failures[PROXY_REASON(NONE)] = hosts[host] == TASKS_FAIL ? 3 : 0;
+    c.stalled = c.unanswered = hosts[host] == TASKS_HANG ? 3 : 0;
     Skep__RouteCounts *counts = traffic_counts_pack(&arena, &c);
 
     counts->service_id = service_id.s;
@@ -273,6 +282,16 @@ TEST(an_unfit_host_is_tried_only_if_the_visitors_have_no_host)
     ck_assert_str_eq(trail, "3");
 }
 
+TEST(a_host_whose_ports_have_never_answered_comes_last)
+{
+    change("n2", "fitness.symptom.cause=PORT_SILENT");
+    change("n1", DRAIN);
+    run(30);
+    change("n3", DRAIN);
+    run(30);
+    ck_assert_str_eq(trail, "32");
+}
+
 TEST(a_label_excludes_a_host)
 {
     world_node_label(&w, "n2", FLOATING_LABEL, "none");
@@ -311,6 +330,7 @@ static const struct {
     { DOWN, SERVES, CUT_OFF, SERVES, "23", "n2 failed more requests" },
     { DOWN, NO_VISITORS, NO_VISITORS, NO_VISITORS, "2", "" },
     { DOWN, SERVES, TASKS_FAIL, TASKS_FAIL, "2", "" },
+    { DOWN, SERVES, TASKS_HANG, TASKS_HANG, "2", "" },
     { DOWN, SERVES, CUT_OFF, CUT_OFF, "23", "unserved: Its holder n3 failed more requests" },
     { DOWN, SERVES, CUT_OFF, REFUSED, "2", "n2 failed more requests" },
     { DRAIN, SERVES, CUT_OFF, CUT_OFF, "231", "unserved: Its holder n1 is drained" },

@@ -6,6 +6,7 @@
 #include "common/model/node.h"
 #include "managerd/consensus/core/roles.h"
 #include "managerd/fitness/core/judge.h"
+#include "managerd/model/visitors.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_world.h"
@@ -220,6 +221,22 @@ TEST_LOOP(a_host_is_unfit_if_only_its_overlay_has_never_worked, 0, ARRAY_LEN(nev
     ck_assert_str_eq(after(never_passed[_i][0], 120), never_passed[_i][2]);
     ck_assert_uint_eq(store_version(w.store), version);
     ck_assert_str_eq(after("", 35), "---");
+}
+
+TEST(ports_that_have_never_answered_are_noted_without_a_verdict)
+{
+    ck_assert_str_eq(after("?Nac ?Nbc ?Nab", 2), "---");
+    ck_assert(visitors_may_be_shut_out(store_node(w.store, "c")->fitness));
+    ck_assert(!visitors_may_be_shut_out(store_node(w.store, "b")->fitness));
+    const uint64_t version = store_version(w.store);
+
+    ck_assert_str_eq(after("?Nac ?Nbc", 60), "---");
+    ck_assert_str_eq(after("!Nac !Nbc", 60), "---");
+    ck_assert_uint_eq(store_version(w.store), version);
+    ck_assert_str_eq(after("", 2), "---");
+    ck_assert_ptr_null(store_node(w.store, "c")->fitness);
+    ck_assert_str_eq(after(C_NEVER_CONNECTED, 2), "---");
+    ck_assert(visitors_may_be_shut_out(store_node(w.store, "c")->fitness));
 }
 
 TEST(a_host_that_has_not_set_up_its_networks_yet_is_not_blamed)
