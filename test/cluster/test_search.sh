@@ -1,7 +1,7 @@
 #!/bin/bash
 # The scripts in test/search/scripts break no rule of the search, other than its known failures.
 # lab: own
-# seconds: 240
+# seconds: 600
 # failover: yes
 . "$(dirname "$0")/lib/test.sh"
 

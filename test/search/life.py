@@ -27,6 +27,7 @@ class Scene:
     began: float
     given: set  # the files that visitors may get at its end
     is_alone: bool = True
+    has_reboot: bool = False  # as its second action
     is_safe: bool = False  # the manual says that it fails no request
     is_team_at_fault: bool = False  # the team's own act may keep the site down, until it deploys a correction
     needs_correction: bool = False
@@ -253,7 +254,8 @@ class Life(Steps):
 
     def play_step(self, step):
         former = self.scene.given
-        scene = self.scene = Scene(time.time(), former, is_alone=not step.second)
+        scene = self.scene = Scene(time.time(), former, is_alone=not step.second,
+                                   has_reboot=(step.second or '').startswith('reboot'))
         self.act(step)
         is_served = self.watch()
         if step.follows_advice and (not is_served or scene.failed_command or self.problems()):

@@ -9,7 +9,8 @@ ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
 ACTION = re.compile(
-    r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)|edit|up|scale [23]|rollback|'
+    r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
+    r'edit|up|scale [23]|rollback|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
     r'prune|backup|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')

@@ -109,19 +109,23 @@ class Steps:
         scene = self.scene
         scene.needs_correction |= defect != ''
         scene.least_s = max(scene.least_s, 15 * (defect == 'late-crash'))
-        if defect not in GOOD and self.is_protected and self.app['rolled_back'] and scene.is_alone \
-                and self.visitors.traffic == 'busy':
+        if defect not in GOOD and self.is_judged() and (scene.is_alone or scene.has_reboot):
             scene.promise = 'the manual says that a bad release is rolled back'
 
-    def do_migrate(self, kind):
+    def is_judged(self):
+        return self.is_protected and self.app['rolled_back'] and self.visitors.traffic == 'busy'
+
+    def do_migrate(self, kind, *words):
         number, column = next(self.numbers), self.main.files.column
         path = self.main.add_migration(number, {
             'add': f'ADD COLUMN note{number} text', 'rename': f'RENAME COLUMN {column} TO text{number}',
             'failing': 'DROP COLUMN misspelled'}[kind])
         if kind == 'failing':
             self.before_correction.append(path.unlink)
-        self.do_release(column=f'text{number}' if kind == 'rename' else column)
+        self.do_release(*words, column=f'text{number}' if kind == 'rename' else column)
         self.scene.is_team_at_fault |= kind == 'failing'
+        if kind == 'rename' and self.is_judged() and self.scene.is_alone:
+            self.scene.promise = 'the manual says that the failures of the old tasks do not condemn a release'
 
     def do_edit(self):
         self.main.commit(setting=next(self.numbers))
