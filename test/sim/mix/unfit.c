@@ -331,7 +331,8 @@ static void flap(struct life *l, unsigned host, Skep__HostCheck__Kind kind)
 }
 
 /* The overlay has never worked: at first anywhere, and then only on this host, as if it had just
- * joined behind a firewall. */
+ * joined behind a firewall. What all hosts lack is a network that the site does not use, because
+ * the site has worked so far. So requests fail only from the second part on. */
 static void never_connect(struct life *l, unsigned host)
 {
     const Skep__Fitness *f = life_node(l, host)->fitness;
@@ -343,6 +344,7 @@ static void never_connect(struct life *l, unsigned host)
     world_run_ms(&l->world, HEAL_MS);
     if (l->unfit.verdicts > 0)
         life_break(l, "J6 everywhere: a host is unfit for what all of them lack");
+    set_fault(l, host, HOST_CHECK(PATH));
     life_tell(l, "now only those of n%u have not", host);
     for (unsigned i = 0; i < DISKS_HOSTS; i++)
         l->unfit.hosts[i].never_connected = i == host;
@@ -372,9 +374,10 @@ void mix_unfit_last(struct life *l)
         movable += count_up(l, m, FLAG(host));
     l->unfit.culprit = arena_strdup(&l->arena, life_node(l, host)->id);
     l->unfit.placed = l->unfit.verdicts = 0;
-    set_fault(l, host, kind);
     if (kind == HOST_CHECK(PATH) && life_one_in(l, 2))
         never_connect(l, host);
+    else
+        set_fault(l, host, kind);
     world_run_ms(&l->world, life_roll(l, FLAP_ON_MS));
     if (stops_tasks(kind) && life_one_in(l, 2))
         end_processes(l, host);

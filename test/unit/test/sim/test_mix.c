@@ -280,6 +280,12 @@ TEST(a_failover_to_a_superseded_copy_takes_the_other_volumes_back)
     ck_assert_str_eq(mix_run(72020626, NULL).broken, "");
 }
 
+TEST(a_network_that_has_never_worked_anywhere_fails_no_release)
+{
+    ck_assert_str_eq(mix_run_releases(73001811, NULL).broken, "");
+    ck_assert_str_eq(mix_run_unfit(73002206, NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
