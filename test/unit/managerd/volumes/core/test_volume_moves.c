@@ -13,6 +13,8 @@
 #include "managerd/volumes/core/mover.h"
 #include "test/lib/disks_rig.h"
 #include "test/lib/unit.h"
+#include "common/model/host_check.h"
+#include "common/model/node.h"
 
 /* Returns the last event with this action as "key=value …", in a. */
 static const char *last_event(struct arena *a, const char *action)
@@ -118,20 +120,45 @@ TEST(an_unfit_host_keeps_its_data_and_gets_more_only_on_request)
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
 }
 
-TEST_LOOP(a_move_off_a_disk_keeps_the_standby_copy_unless_it_is_only_full, 0, 2)
+static Skep__Symptom__Cause disk_symptom;
+
+static const Skep__NodeHealth *bad_disk(void *ctx, const char *node_id, uint64_t *ret_heard_ms)
 {
+    static struct arena a;
+    Skep__NodeHealth *health = MESSAGE_NEW(&a, node_health);
+    Skep__HostCheck *c = MESSAGE_NEW(&a, host_check);
+
+    (void)ctx;
+    c->kind = HOST_CHECK(DISK);
+    c->result = strcmp(node_id, "n0") == 0 ? CHECK_RESULT(FAILS) : CHECK_RESULT(PASSES);
+    check_describe(&a, c, disk_symptom, "", "");
+    LIST_ADD(&a, health->n_checks, health->checks, c);
+    *ret_heard_ms = w->now_ms;
+    return health;
+}
+
+/* _i >= 2: the host has no verdict, and only its heartbeat tells of the fault. */
+TEST_LOOP(a_move_off_a_disk_keeps_the_standby_copy_unless_it_is_only_full, 0, 4)
+{
+    const bool is_full = _i % 2 == 1;
+
     create("db", "volume_standby=1m" DATA "data");
     run_ms(5000);
     const struct id standby = id_from_str(volume_standby(volume("data"))->id);
 
-    make_unfit("n0", _i == 0 ? "DISK" : "DISK fitness.symptom.cause=DISK_FULL");
+    disk_symptom = is_full ? SYMPTOM(DISK_FULL) : SYMPTOM(DISK_ERRORS);
+    if (_i >= 2)
+        w->heartbeat = bad_disk;
+    else
+        make_unfit("n0", is_full ? "DISK fitness.symptom.cause=DISK_FULL" : "DISK");
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    w->heartbeat = NULL;
     make_unfit("n0", "PATH"); /* the doubt outlasts the fault */
     run_ms(180000);
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
     const Skep__VolumeCopy *kept = volume_copy_get(volume("data"), standby.s);
 
-    ck_assert_int_eq(kept != NULL && kept->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED, _i == 0);
+    ck_assert_int_eq(kept != NULL && kept->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED, !is_full);
 }
 
 TEST(a_target_must_have_room_for_the_task)
