@@ -221,6 +221,9 @@ struct dispatcher {
 };
 
 /* known.c */
+/* An entry may be the head of a larger struct, which these two return. A new one is zeroed. */
+void *known_find(struct known_id *set, const char *id);
+void *known_add_sized(struct known_id **set, const char *id, size_t size);
 void known_add(struct known_id **set, const char *id);
 bool known_has(struct known_id *set, const char *id);
 bool known_remove(struct known_id **set, const char *id);

@@ -12,6 +12,11 @@
 #define TURN_NS (300 * TEXT_NS_PER_S)    /* a stuck restart holds up the others no longer */
 #define INTERVAL_NS (30 * TEXT_NS_PER_S) /* the engine's default; only agents know an image's */
 
+struct turn {
+    struct known_id head;
+    int64_t given_at;
+};
+
 struct replicas {
     const Skep__Task *next; /* has waited longest; NULL: none waits */
     size_t serving, restarting;
@@ -38,6 +43,14 @@ void turns_note(struct dispatcher *d, const struct store_event *ev)
         return;
     for (t = store_service_tasks(s, object_id(ev->after), &it); t != NULL; t = store_iter_next(&it))
         assign_tell(d, t->node_id, t->id);
+}
+
+/* A stop is stuck if the engine fails it, if its host is away, or if it just takes too long. */
+static bool is_stopping(const struct core_env *env, const Skep__Task *t, const struct turn *turn)
+{
+    return task_is_live(t) && task_reason(t) != REASON(RETRYING) &&
+           node_is_ready(store_node(env->store, t->node_id)) &&
+           is_recent(env, turn->given_at, TURN_NS);
 }
 
 /* A restart lasts until the successor serves, or has failed to. */
@@ -82,7 +95,9 @@ static void give_turns(struct dispatcher *d, const struct core_env *env, struct 
         if (!task_is_live(r->next) || !r->next->status->awaits_turn ||
             known_has(d->turns, r->next->id) || !is_due(env, r))
             continue;
-        known_add(&d->turns, r->next->id);
+        struct turn *turn = known_add_sized(&d->turns, r->next->id, sizeof(*turn));
+
+        turn->given_at = env->wall_ns;
         assign_tell(d, r->next->node_id, r->next->id);
         r->restarting++;
     }
@@ -96,10 +111,11 @@ void turns_give(struct dispatcher *d, const struct core_env *env)
 
         for (const Skep__Task *t = store_service_tasks(env->store, k->id, &it); t != NULL;
              t = store_iter_next(&it)) {
+            const struct turn *turn = known_find(d->turns, t->id);
+
             r.serving += task_is_wanted(t) && task_serves(t);
-            if (known_has(d->turns, t->id)) /* unless its stop is stuck */
-                r.restarting += task_is_live(t) && task_reason(t) != REASON(RETRYING) &&
-                                node_is_ready(store_node(env->store, t->node_id));
+            if (turn != NULL)
+                r.restarting += is_stopping(env, t, turn);
             else if (task_is_live(t) && t->status->awaits_turn)
                 r.next = r.next == NULL || t->unready_at < r.next->unready_at ? t : r.next;
             else if (t->running_at != 0 && task_reason(t) == REASON(STOPPED_UNHEALTHY) &&

@@ -297,6 +297,17 @@ TEST(a_task_that_ends_after_a_provisional_pass_says_so)
     ck_assert(t.state == STATE(FAILED) && flags().unconfirmed);
 }
 
+/* The check may be what has ended it. */
+TEST(a_task_that_ends_before_a_pass_is_not_checked_early_again)
+{
+    was_healthy = inputs.leaderless = true;
+    (void)adopt("", NULL);
+    exit_with(143);
+    now_ms = t.retry_at_ms;
+    (void)feed((struct task_event){ .type = TASK_EV_TIMER });
+    ck_assert(t.state == STATE(STARTING) && !task_health_wants_check(&t.health, &facts));
+}
+
 /* ---- restarts in turn ---- */
 
 static enum task_op sicken(const char *settings)

@@ -40,6 +40,8 @@ static bool was_healthy(struct pass *p, const struct slot *s, const Skep__Task *
             return passed && (u->cause != t->cause ||
                               pass_lasted(p, u->running_at, u->status->applied_at,
                                           ORCHESTRATOR_BACKOFF_MAX_MS * TEXT_NS_PER_MS));
+        if (!passed && task_ended_itself(u)) /* an early check may be what has ended it */
+            return false;
         if (passed || u->was_healthy)
             return true;
     }

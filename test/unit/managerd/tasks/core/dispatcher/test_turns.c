@@ -177,14 +177,17 @@ TEST_LOOP(the_turn_passes_on_if_a_restart_does_not_help, 0, 3)
     UNSPARED(_i == 2 ? TURN_S : 0, "c1");
 }
 
-TEST(a_stop_that_hangs_does_not_hold_the_others_for_ever)
+/* _i == 1: the agent reports nothing, not even a timeout. */
+TEST_LOOP(a_stop_that_hangs_does_not_hold_the_others_for_ever, 0, 2)
 {
     create(2);
     sicken("a1");
     sicken("b1");
-    UNSPARED(TURN_S, "a1");
-    report("a1", arena_printf(&r.core.f.arena, "reason=%d error=timeout", REASON(RETRYING)));
-    UNSPARED(0, "a1b1");
+    UNSPARED(0, "a1");
+    UNSPARED(ROUND_S, "a1");
+    if (_i == 0)
+        report("a1", arena_printf(&r.core.f.arena, "reason=%d error=timeout", REASON(RETRYING)));
+    UNSPARED(_i == 0 ? 0 : TURN_S - ROUND_S, "a1b1");
 }
 
 TEST(as_many_restart_together_as_stay_healthy)

@@ -299,6 +299,16 @@ TEST(a_rollback_is_checked_early_but_no_update)
     report(newest(1), STATE(FAILED));
     world_run_ms(w, 1000);
     ck_assert(newest(1)->attempt > 2 && newest(1)->was_healthy);
+    for (size_t i = 0; i < 2; i++) { /* the check may be what has ended it */
+        const uint64_t attempt = newest(1)->attempt;
+
+        if (i == 0)
+            report(newest(1), STATE(FAILED));
+        else
+            drain(newest(1));
+        world_run_ms(w, 10 * 1000);
+        ck_assert(newest(1)->attempt > attempt && !newest(1)->was_healthy);
+    }
 }
 
 static void fail_newest(const char *assignments)
