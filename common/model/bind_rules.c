@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/labels.h"
 #include "common/text_match.h"
 
 const char *bind_path_below(const char *path, const char *dir)
@@ -98,22 +99,13 @@ const char *bind_path_normalize(struct arena *a, const char *path)
     return clean;
 }
 
-static const char *driver_option(const Skep__Mount *m, const char *key)
-{
-    for (size_t i = 0; m->volume_driver != NULL && i < m->volume_driver->n_options; i++) {
-        if (strcmp(m->volume_driver->options[i]->key, key) == 0)
-            return m->volume_driver->options[i]->value;
-    }
-    return "";
-}
-
 const char *bind_data_path(struct arena *a, const Skep__ServiceSpec *spec, const Skep__Mount *m)
 {
     const char *path = m->type == SKEP__MOUNT__TYPE__BIND ? m->source : "";
     const char *dir = compose_label(spec, BINDS_LABEL_DIR);
 
-    if (strstr(driver_option(m, "o"), "bind") != NULL)
-        path = driver_option(m, "device");
+    if (strstr(driver_get(m->volume_driver, "o", ""), "bind") != NULL)
+        path = driver_get(m->volume_driver, "device", "");
     if (path[0] != '/')
         return NULL;
     path = bind_path_normalize(a, path);

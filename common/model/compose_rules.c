@@ -2,17 +2,13 @@
 
 #include <string.h>
 
+#include "common/model/labels.h"
+
 enum { RANDOM_NAME_CHARS = 64, NAME_HASH_CHARS = 8 };
 
 const char *compose_label(const Skep__ServiceSpec *spec, const char *key)
 {
-    const Skep__Annotations *a = spec != NULL ? spec->annotations : NULL;
-
-    for (size_t i = 0; a != NULL && i < a->n_labels; i++) {
-        if (strcmp(a->labels[i]->key, key) == 0)
-            return a->labels[i]->value;
-    }
-    return NULL;
+    return spec != NULL ? labels_get(spec->annotations, key, NULL) : NULL;
 }
 
 bool compose_rules_apply(const Skep__ServiceSpec *spec)

@@ -10,7 +10,6 @@
 /* The managers' longest back-off. A task that has run for this long has recovered. */
 #define RECOVERED_NS (60 * TEXT_NS_PER_S)
 #define MARGIN_NS (5 * TEXT_NS_PER_S)
-#define RECENT_NS (300 * TEXT_NS_PER_S)
 
 struct revision {
     struct revision *next;
@@ -251,8 +250,6 @@ static void note_failure(struct judge *j, const Skep__Task *t)
 {
     if (j->v.last_failure == NULL || changed_at(t) >= changed_at(j->v.last_failure))
         j->v.last_failure = t;
-    if (j->in->now_ns - changed_at(t) < RECENT_NS && !is_outdated(j, t))
-        j->v.recent_failures++;
 }
 
 /* Counts the tasks of one replica. Returns how many of them are wanted, alive and outdated. */

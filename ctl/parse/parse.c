@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/model/labels.h"
 #include "common/saved_text.h"
 #include "common/text.h"
 #include "common/text_list.h"
@@ -219,11 +220,7 @@ bool kv_remove(size_t *count, Skep__KeyValue **list, const char *key)
 
 const char *kv_get(size_t count, Skep__KeyValue *const *list, const char *key)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(list[i]->key, key) == 0)
-            return list[i]->value;
-    }
-    return NULL;
+    return pairs_get(list, count, key, NULL);
 }
 
 const char *kv_text(struct arena *a, size_t count, Skep__KeyValue *const *list)

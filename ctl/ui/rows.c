@@ -2,12 +2,14 @@
 
 #include <string.h>
 
+#include "common/model/compose_rules.h"
+#include "common/model/labels.h"
 #include "common/model/route.h"
 #include "common/text.h"
-#include "ctl/ui/text.h"
 #include "ctl/client/objects.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/mirror_view.h"
+#include "ctl/ui/text.h"
 
 static void set(json_t *row, const char *key, json_t *value)
 {
@@ -65,15 +67,10 @@ static const char *either(const char *first, const char *second)
 static json_t *named_row(const char *id, const Skep__Annotations *a)
 {
     json_t *row = json_object();
-    const char *stack = "";
 
-    for (size_t i = 0; a != NULL && i < a->n_labels; i++) {
-        if (strcmp(a->labels[i]->key, "com.docker.stack.namespace") == 0)
-            stack = a->labels[i]->value;
-    }
     set_text(row, "id", id);
     set_text(row, "name", a != NULL ? a->name : "");
-    set_text(row, "stack", stack);
+    set_text(row, "stack", labels_get(a, STACK_LABEL, ""));
     return row;
 }
 

@@ -3,9 +3,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/model/expression.h"
 #include "common/ip.h"
 #include "common/message.h"
+#include "common/model/expression.h"
+#include "common/model/labels.h"
 #include "common/pattern.h"
 
 enum node_property node_property_parse(const char *key, const char **ret_label)
@@ -52,15 +53,6 @@ static const char *arch_name(const char *arch)
 
 static const char missing[] = ""; /* its address tells a missing label from an empty one */
 
-static const char *label_value(size_t count, Skep__KeyValue *const *labels, const char *key)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(labels[i]->key, key) == 0)
-            return labels[i]->value;
-    }
-    return missing;
-}
-
 const char *node_property_value(const Skep__Node *node, enum node_property property,
                                 const char *label)
 {
@@ -79,10 +71,10 @@ const char *node_property_value(const Skep__Node *node, enum node_property prope
     case NODE_PROPERTY_ARCH:
         return d != NULL && d->platform != NULL ? arch_name(d->platform->architecture) : "";
     case NODE_PROPERTY_LABEL:
-        return a != NULL ? label_value(a->n_labels, a->labels, label) : missing;
+        return labels_get(a, label, missing);
     case NODE_PROPERTY_ENGINE_LABEL:
         return d != NULL && d->engine != NULL
-                   ? label_value(d->engine->n_labels, d->engine->labels, label)
+                   ? pairs_get(d->engine->labels, d->engine->n_labels, label, missing)
                    : missing;
     case NODE_PROPERTY_UNKNOWN:
     case NODE_PROPERTY_IP:

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/hash.h"
+#include "common/model/labels.h"
 #include "common/model/node.h"
 #include "common/text.h"
 #include "common/text_list.h"
@@ -13,15 +14,6 @@
 #include "managerd/store/each.h"
 
 enum { TTL_S_DEFAULT = 60, TTL_S_MAX = 86400, ALIASES_MAX = 8, WANTED_SHOWN = 4 };
-
-static const char *value_of(Skep__KeyValue *const *list, size_t count, const char *key)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(list[i]->key, key) == 0)
-            return list[i]->value;
-    }
-    return NULL;
-}
 
 /* ---- the settings ---- */
 
@@ -53,12 +45,12 @@ const char *dns_settings_zone(const Skep__DnsSettings *d, const char *name)
 
 const char *dns_settings_variable(const Skep__DnsSettings *d, const char *key)
 {
-    return value_of(d->env, d->n_env, key);
+    return pairs_get(d->env, d->n_env, key, NULL);
 }
 
 uint32_t dns_settings_ttl_s(const Skep__DnsSettings *d)
 {
-    const char *text = value_of(d->env, d->n_env, DNS_TTL_VARIABLE);
+    const char *text = dns_settings_variable(d, DNS_TTL_VARIABLE);
     uint64_t ttl_s = TTL_S_DEFAULT;
 
     if (text != NULL && text_parse_u64(text, &ttl_s, NULL) < 0)
@@ -83,9 +75,7 @@ bool address_is_public(const struct ip *ip)
 
 static const char *label_of(const Skep__Node *node)
 {
-    const Skep__Annotations *an = object_annotations(&node->base);
-
-    return an != NULL ? value_of(an->labels, an->n_labels, PUBLIC_ADDRESS_LABEL) : NULL;
+    return labels_get(object_annotations(&node->base), PUBLIC_ADDRESS_LABEL, NULL);
 }
 
 int dns_node_addresses(const Skep__Node *node, struct ip ret_ips[PUBLIC_ADDRESSES_MAX])

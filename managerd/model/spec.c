@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/model/labels.h"
 #include "common/model/service_ports.h"
 
 bool network_is_overlay(const Skep__NetworkSpec *spec)
@@ -12,11 +13,7 @@ bool network_is_overlay(const Skep__NetworkSpec *spec)
 
 const char *network_option(const Skep__NetworkSpec *spec, const char *key)
 {
-    for (size_t i = 0; spec->driver != NULL && i < spec->driver->n_options; i++) {
-        if (strcmp(spec->driver->options[i]->key, key) == 0)
-            return spec->driver->options[i]->value;
-    }
-    return NULL;
+    return driver_get(spec->driver, key, NULL);
 }
 
 bool network_encrypted(const Skep__NetworkSpec *spec)

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/message.h"
+#include "common/model/labels.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 
@@ -178,9 +179,5 @@ ProtobufCMessage *file_copy(struct arena *a, const ProtobufCMessage *file, const
 
 bool file_stack_has(const char *stack, const Skep__Annotations *annotations)
 {
-    for (size_t i = 0; stack[0] != '\0' && i < annotations->n_labels; i++) {
-        if (strcmp(annotations->labels[i]->key, STACK_LABEL) == 0)
-            return strcmp(annotations->labels[i]->value, stack) == 0;
-    }
-    return false;
+    return stack[0] != '\0' && strcmp(labels_get(annotations, STACK_LABEL, ""), stack) == 0;
 }

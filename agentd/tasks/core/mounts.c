@@ -8,10 +8,11 @@
 
 #include "agentd/session/core/plain.h"
 #include "agentd/tasks/core/volume.h"
-#include "common/model/compose_rules.h"
-#include "common/model/folder_volume.h"
 #include "common/hash.h"
 #include "common/json_member.h"
+#include "common/model/compose_rules.h"
+#include "common/model/folder_volume.h"
+#include "common/model/labels.h"
 
 enum { API_TMPFS_OPTIONS = 146 }; /* the first API version with TmpfsOptions.Options */
 enum { API_SUBPATH = 145 };
@@ -81,15 +82,6 @@ static bool cover(struct build *b, json_t *list, const char *target, const char 
     return true;
 }
 
-static const char *scope_label(Skep__KeyValue *const *labels, size_t count, const char *otherwise)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(labels[i]->key, LABEL_API_SCOPE) == 0)
-            return labels[i]->value;
-    }
-    return otherwise;
-}
-
 /* Returns the socket that the task gets in place of the engine's; "" when there is none. Tasks of a
  * global service are per-host agents, whose lists are added up, so they see their own host's
  * containers unless a label says otherwise. */
@@ -97,8 +89,9 @@ static const char *api_socket(struct build *b)
 {
     const Skep__TaskAssignment *a = b->assignment;
     const struct stand_in *s = &b->node->stand_in;
-    const char *scope = scope_label(b->spec->labels, b->spec->n_labels,
-                                    scope_label(a->service_labels, a->n_service_labels, NULL));
+    const char *scope =
+        pairs_get(b->spec->labels, b->spec->n_labels, LABEL_API_SCOPE,
+                  pairs_get(a->service_labels, a->n_service_labels, LABEL_API_SCOPE, NULL));
     bool global = a->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL ||
                   a->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL_JOB;
 

@@ -344,31 +344,22 @@ int node_add_labels(struct ctl *c, const char *ref, const json_t *labels, struct
     return node_change(c, ref, change_by_labels, labels, e);
 }
 
-static int change_to_manager(struct ctl *c, Skep__NodeSpec *spec, const void *ctx, struct err *e)
+static int change_role(struct ctl *c, Skep__NodeSpec *spec, const void *ctx, struct err *e)
 {
-    (void)ctx;
-    (void)c;
-    (void)e;
-    if (spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER)
-        return 1;
-    spec->desired_role = SKEP__NODE_ROLE__ROLE_MANAGER;
-    return 0;
-}
+    const Skep__NodeRole *role = ctx;
 
-static int change_to_worker(struct ctl *c, Skep__NodeSpec *spec, const void *ctx, struct err *e)
-{
-    (void)ctx;
     (void)c;
     (void)e;
-    if (spec->desired_role == SKEP__NODE_ROLE__ROLE_WORKER)
+    if (spec->desired_role == *role)
         return 1;
-    spec->desired_role = SKEP__NODE_ROLE__ROLE_WORKER;
+    spec->desired_role = *role;
     return 0;
 }
 
 static int promote_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
-    int rc = node_change(c, ref, change_to_manager, NULL, e);
+    int rc =
+        node_change(c, ref, change_role, &(Skep__NodeRole){ SKEP__NODE_ROLE__ROLE_MANAGER }, e);
 
     (void)ctx; /* has none */
     if (rc == 1)
@@ -385,7 +376,7 @@ static int node_promote(struct ctl *c)
 
 static int demote_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
-    int rc = node_change(c, ref, change_to_worker, NULL, e);
+    int rc = node_change(c, ref, change_role, &(Skep__NodeRole){ SKEP__NODE_ROLE__ROLE_WORKER }, e);
 
     (void)ctx; /* has none */
     if (rc == 1)

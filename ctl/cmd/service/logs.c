@@ -149,7 +149,7 @@ static int service_logs(struct ctl *c)
     return rc < 0 ? ctl_error(c, rc, &e) : whole ? 0 : CMD_EXIT_FAILED;
 }
 
-static int prune_logs(struct ctl *c, const char *ref, struct err *e)
+static int prune_logs(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
     Skep__KeptLogSelector selector = SKEP__KEPT_LOG_SELECTOR__INIT;
     Skep__Service *s = NULL;
@@ -160,6 +160,7 @@ static int prune_logs(struct ctl *c, const char *ref, struct err *e)
                   (id_valid(ref) || strcmp(ref, service_name(s)) == 0);
     const char *name = exists ? service_name(s) : ref;
 
+    (void)ctx; /* has none */
     selector.erase = true;
     LIST_ADD(&c->arena, selector.n_service_names, selector.service_names, (char *)name);
     int rc = kept_logs_ask(c, &selector, !exists, &kept, e);
@@ -182,18 +183,7 @@ static int prune_logs(struct ctl *c, const char *ref, struct err *e)
 
 static int service_prune_logs(struct ctl *c)
 {
-    int status = 0;
-
-    if (ctl_client(c) == NULL)
-        return CMD_EXIT_FAILED;
-    for (int i = 0; i < flags_arg_count(c->flags); i++) {
-        struct err e = { 0 };
-        int rc = prune_logs(c, flags_arg(c->flags, i), &e);
-
-        if (rc < 0)
-            status = ctl_error(c, rc, &e);
-    }
-    return status;
+    return ctl_each(c, prune_logs, NULL);
 }
 
 /* clang-format off */

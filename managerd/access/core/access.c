@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/labels.h"
 #include "common/text_list.h"
 
 const Skep__User *access_user_find(const struct store *s, const char *name)
@@ -75,11 +76,7 @@ bool access_has_stack(const struct access *who, const char *stack)
 
 const char *access_stack_label(const Skep__Annotations *annotations)
 {
-    for (size_t i = 0; annotations != NULL && i < annotations->n_labels; i++) {
-        if (strcmp(annotations->labels[i]->key, STACK_LABEL) == 0)
-            return annotations->labels[i]->value;
-    }
-    return "";
+    return labels_get(annotations, STACK_LABEL, "");
 }
 
 #define STACK_OF_SPEC(type, object)                                                                \

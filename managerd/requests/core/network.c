@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/ip.h"
+#include "common/model/labels.h"
 #include "common/text.h"
 #include "managerd/access/core/access.h"
 #include "managerd/model/encryption.h"
@@ -23,13 +24,9 @@ static const Skep__Network *next_network(const struct store *s, const Skep__Netw
                                              : store_next(s, &n->base));
 }
 
-static bool is_predefined(const Skep__Network *n)
+static bool is_predefined(const Skep__NetworkSpec *spec)
 {
-    for (size_t i = 0; i < n->spec->annotations->n_labels; i++) {
-        if (strcmp(n->spec->annotations->labels[i]->key, NETWORK_PREDEFINED) == 0)
-            return true;
-    }
-    return false;
+    return labels_get(spec->annotations, NETWORK_PREDEFINED, NULL) != NULL;
 }
 
 /* ---- create ---- */
@@ -39,13 +36,10 @@ static int check_name(const struct store *s, const Skep__NetworkSpec *spec, stru
     const char *name = spec->annotations->name;
     const ProtobufCMessage *found = store_find_name(s, SKEP__KIND__KIND_NETWORK, name);
 
-    for (size_t i = 0; i < spec->annotations->n_labels; i++) {
-        if (strcmp(spec->annotations->labels[i]->key, NETWORK_PREDEFINED) == 0)
-            return err_set(e, ERR_INVALID,
-                           "annotations.labels: %s is for the cluster's own networks",
-                           NETWORK_PREDEFINED);
-    }
-    if (found != NULL && is_predefined((const Skep__Network *)found))
+    if (is_predefined(spec))
+        return err_set(e, ERR_INVALID, "annotations.labels: %s is for the cluster's own networks",
+                       NETWORK_PREDEFINED);
+    if (found != NULL && is_predefined(((const Skep__Network *)found)->spec))
         return err_set(e, ERR_EXISTS, "operation is not permitted on predefined %s network", name);
     if (found != NULL)
         return err_set(e, ERR_EXISTS,
@@ -412,7 +406,7 @@ int control_network_remove(const struct control_env *env, const ProtobufCMessage
         return rc;
     const Skep__Network *n = (const Skep__Network *)found;
 
-    if (is_predefined(n))
+    if (is_predefined(n->spec))
         return err_set(e, ERR_PRECONDITION, "%s is a pre-defined network and cannot be removed",
                        object_name(found));
     rc = check_services(env, n, e);

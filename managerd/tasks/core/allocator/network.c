@@ -6,6 +6,7 @@
 #include "common/assert.h"
 #include "common/hash.h"
 #include "common/model/compose_rules.h"
+#include "common/model/labels.h"
 #include "common/text.h"
 #include "managerd/model/spec.h"
 #include "managerd/tasks/core/allocator/internal.h"
@@ -121,13 +122,9 @@ static void drop(struct allocator *a, struct net *n)
 
 static void remember_subnet(struct allocator *a, const struct net *n, const Skep__Network *removed)
 {
-    const Skep__Annotations *named = removed->spec->annotations;
-
     former_add(a, n, "", removed->ipam[0]->subnet);
-    for (size_t i = 0; i < named->n_labels; i++) {
-        if (strcmp(named->labels[i]->key, LABEL_ADOPTED_SUBNET) == 0)
-            former_add(a, n, ADOPTED, removed->ipam[0]->subnet);
-    }
+    if (labels_get(removed->spec->annotations, LABEL_ADOPTED_SUBNET, NULL) != NULL)
+        former_add(a, n, ADOPTED, removed->ipam[0]->subnet);
 }
 
 void net_event(struct allocator *a, const Skep__Network *before, const Skep__Network *after)

@@ -129,14 +129,6 @@ struct service_time {
     double seconds;
 };
 
-static struct service_time *time_of(const struct dispatcher *d, const char *service_id)
-{
-    struct known_id *head;
-
-    HASH_FIND_STR(d->measured, service_id, head);
-    return (struct service_time *)head;
-}
-
 static int compare_usage(const void *service_id, const void *item)
 {
     return strcmp(service_id, (*(Skep__ServiceUsage *const *)item)->service_id);
@@ -156,21 +148,16 @@ static Skep__ServiceUsage usage_in(const Skep__NodeHealth *h, const char *servic
 static void add_time(struct dispatcher *d, const Skep__NodeHealth *last,
                      const Skep__ServiceUsage *u)
 {
-    struct service_time *sum = time_of(d, u->service_id);
+    struct service_time *sum = known_add_sized(&d->measured, u->service_id, sizeof(*sum));
     uint64_t last_us = usage_in(last, u->service_id).cpu_us;
 
-    if (sum == NULL) {
-        sum = xcalloc(1, sizeof(*sum));
-        memcpy(sum->head.id, u->service_id, ID_CHARS);
-        HASH_ADD_STR(d->measured, id, &sum->head);
-    }
     if (last != NULL && u->cpu_us > last_us)
         sum->seconds += (double)(u->cpu_us - last_us) / 1e6;
 }
 
 double dispatcher_cpu_seconds(const struct dispatcher *d, const char *service_id)
 {
-    const struct service_time *sum = time_of(d, service_id);
+    const struct service_time *sum = known_find(d->measured, service_id);
 
     return sum != NULL ? sum->seconds : -1;
 }
