@@ -132,10 +132,7 @@ static bool has_address(const struct store *s, const char *address, bool must_an
         if (ip_parse(cluster->floating[i]->address, ips, NULL) == 0 && ip_equal(ips, &ip))
             return true;
     }
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (must_answer && !node_answers(node))
             continue;
         if (node->status != NULL && strcmp(node->status->address, address) == 0)
@@ -193,12 +190,9 @@ static enum target_health health_of(const Skep__Node *node, bool has_routes)
 /* A private floating address may lie behind a router, whose address the nodes' labels then name. */
 static bool floats_behind_router(const struct store *s, const struct ip *floating)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         struct ip ips[PUBLIC_ADDRESSES_MAX];
-        int count = label_of((const Skep__Node *)o) != NULL
-                        ? dns_node_addresses((const Skep__Node *)o, ips)
-                        : 0;
+        int count = label_of(node) != NULL ? dns_node_addresses(node, ips) : 0;
 
         if (count > 0 && address_is_public(&ips[0]))
             return !address_is_public(floating);
@@ -228,9 +222,7 @@ size_t dns_targets(struct arena *a, const struct store *s, const char *lost_id,
         return t.count;
     for (size_t i = 0; i < t.count; i++)
         t.floats[is_v6(t.items[i].address)] = true;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         int count = dns_node_addresses(node, ips);
 
         for (int i = 0; i < count; i++)

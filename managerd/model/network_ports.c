@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "managerd/store/each.h"
+
 /* The managers do not learn whether the agents were given another one. */
 enum { USUAL_TRANSFER_PORT = 4782 };
 
@@ -113,9 +115,8 @@ const char *network_ports_advice(const Skep__Network *n)
 /* ESP uses only the last port of a block. */
 static bool some_node_uses_esp(const struct store *s)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__NodeDescription *d = ((const Skep__Node *)o)->description;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        const Skep__NodeDescription *d = node->description;
 
         if (d != NULL && d->network != NULL && strcmp(d->network->encryption, "esp") == 0)
             return true;
@@ -139,9 +140,8 @@ static bool takes_all(const struct store *s, const Skep__Network *n, const Skep_
 int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                         const Skep__Service *old, bool deployer, struct err *e)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(s, o)) {
-        uint32_t port = ((const Skep__Mirror *)o)->port;
+    EACH_OBJECT (Skep__Mirror, mirror, s, SKEP__KIND__KIND_MIRROR) {
+        uint32_t port = mirror->port;
 
         if (port != 0 && (publishes_tcp(spec, port) || publishes(spec, port)))
             return err_set(e, ERR_INVALID,
@@ -149,9 +149,7 @@ int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                            "another port",
                            port);
     }
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Network *n = (const Skep__Network *)o;
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
         uint32_t port = network_ports_published(s, n, spec);
 
         if (port == 0 || (old != NULL && publishes(old->spec, port)) || !takes_all(s, n, spec))
@@ -161,7 +159,7 @@ int network_ports_check(const struct store *s, const Skep__ServiceSpec *spec,
                            "endpoint.ports: port %u/udp " NETWORK_PORTS_FOR_DEPLOYERS, port);
         return err_set(e, ERR_INVALID,
                        "endpoint.ports: port %u/udp carries the traffic of network %.64s; %s", port,
-                       object_name(o), network_ports_advice(n));
+                       object_name(&n->base), network_ports_advice(n));
     }
     return 0;
 }

@@ -9,6 +9,7 @@
 #include "common/model/task_name.h"
 #include "common/text.h"
 #include "managerd/model/spec.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
 enum { CONTAINER_PREFIX_CHARS_MIN = 4 };
@@ -68,10 +69,7 @@ static int find_by_container(const struct store *s, const char *ref, const Skep_
     *ret = NULL;
     if (size < CONTAINER_PREFIX_CHARS_MIN || strspn(ref, "0123456789abcdef") != size)
         return 0;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_TASK); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Task *t = (const Skep__Task *)o;
-
+    EACH_OBJECT (Skep__Task, t, s, SKEP__KIND__KIND_TASK) {
         if (strncmp(container_of(t), ref, size) != 0)
             continue;
         /* The tasks of a Compose project's replica pass one container on. */
@@ -89,10 +87,7 @@ static int find_attached(const struct store *s, const char *ref, const Skep__Tas
                          struct err *e)
 {
     *ret = NULL;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_TASK); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Task *t = (const Skep__Task *)o;
-
+    EACH_OBJECT (Skep__Task, t, s, SKEP__KIND__KIND_TASK) {
         if (!task_is_attached(t) || strcmp(t->container_name, ref) != 0)
             continue;
         if (*ret != NULL)
@@ -118,16 +113,15 @@ static int find_by_container_name(const struct store *s, const char *ref, const 
     const ProtobufCMessage *found = NULL;
     struct store_iter it;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        if (!has_container_name((const Skep__Service *)o, ref))
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        if (!has_container_name(service, ref))
             continue;
         if (found != NULL)
             return err_set(e, ERR_INVALID,
                            "services %s and %s have the same container_name; name a task, as "
                            "'service ps' does",
-                           object_name(found), object_name(o));
-        found = o;
+                           object_name(found), object_name(&service->base));
+        found = &service->base;
     }
     for (const Skep__Task *t = found != NULL ? store_service_tasks(s, object_id(found), &it) : NULL;
          t != NULL; t = store_iter_next(&it)) {

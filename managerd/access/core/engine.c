@@ -16,6 +16,7 @@
 #include "managerd/access/core/scope.h"
 #include "managerd/access/core/specs.h"
 #include "managerd/model/image_use.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
 /* A call that is being checked. */
@@ -233,12 +234,9 @@ static int check_volume(struct call *c, struct err *e)
 {
     const struct store *s = c->who->store;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
-        if (strcmp(object_name(o), c->name) == 0 && is_own(c, v->stack) && v->holder != NULL &&
-            strcmp(v->holder->node_id, c->open->node) == 0)
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        if (strcmp(object_name(&v->base), c->name) == 0 && is_own(c, v->stack) &&
+            v->holder != NULL && strcmp(v->holder->node_id, c->open->node) == 0)
             return 0;
     }
     return refuse(c, e);

@@ -8,6 +8,7 @@
 #include "managerd/access/core/scope.h"
 #include "managerd/model/volume_owner.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 #define MOUNTS "task.container.mounts"
 
@@ -109,10 +110,9 @@ static struct mounted_by find_users(const struct scope *c, const Skep__Mount *wa
 {
     struct mounted_by by = { 0 };
 
-    for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(c->store, o)) {
+    EACH_OBJECT (Skep__Service, service, c->store, SKEP__KIND__KIND_SERVICE) {
         CLEANUP_ARENA struct arena a = { 0 };
-        const Skep__ServiceSpec *spec = ((const Skep__Service *)o)->spec;
+        const Skep__ServiceSpec *spec = service->spec;
 
         for (size_t i = 0; i < spec->task->container->n_mounts; i++) {
             const Skep__Mount *m = spec->task->container->mounts[i];
@@ -122,7 +122,7 @@ static struct mounted_by find_users(const struct scope *c, const Skep__Mount *wa
                 continue;
             bool same = strcmp(its, pattern) == 0;
 
-            if (!scope_has(c, o))
+            if (!scope_has(c, &service->base))
                 by.others |= same || fnmatch(pattern, its, 0) == 0 || fnmatch(its, pattern, 0) == 0;
             else if (same)
                 by.own |= message_equal((const ProtobufCMessage *)m->volume_driver,
@@ -199,10 +199,7 @@ static int check_named_volume(const struct scope *c, const Skep__ServiceSpec *sp
     const struct mounted_by by = find_users(c, m, pattern);
     bool owned = false, stays = attachment_stays(c, m);
 
-    for (const ProtobufCMessage *o = store_first(c->store, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(c->store, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
+    EACH_OBJECT (Skep__Volume, v, c->store, SKEP__KIND__KIND_VOLUME) {
         if (fnmatch(pattern, volume_name(v), 0) != 0)
             continue;
         const char *owner = volume_stack(c->store, v);

@@ -253,10 +253,9 @@ static void add_image(struct finder *f, const Skep__Image *image, const char *he
         return;
     struct backup_item it = finder_new_item(f, ITEM(IMAGE), image->reference, image_node(f, image));
 
-    for (const ProtobufCMessage *o = store_first(f->store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(f->store, o)) {
-        if (strstr(image_of_spec(((const Skep__Service *)o)->spec), hex) != NULL)
-            restore_list_add(f->arena, &it.service_ids, &it.service_count, object_id(o));
+    EACH_OBJECT (Skep__Service, service, f->store, SKEP__KIND__KIND_SERVICE) {
+        if (strstr(image_of_spec(service->spec), hex) != NULL)
+            restore_list_add(f->arena, &it.service_ids, &it.service_count, service->id);
     }
     const Skep__BackupRecord *record = backup_record_find(f->repository, path);
 
@@ -347,9 +346,8 @@ static struct backup_items find_items(struct arena *a, const struct store *s, bo
         add_volume(&f, (const Skep__Volume *)o);
     finder_add_folders(&f);
     join_groups(&f.all);
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o))
-        add_dump(&f, (const Skep__Service *)o);
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE)
+        add_dump(&f, service);
     add_images(&f);
     limit_bytes(&f.all);
     return f.all;

@@ -2,14 +2,15 @@
  * for each of its targets. */
 #include "common/model/image_name.h"
 #include "common/model/node.h"
+#include "common/text.h"
 #include "common/text_list.h"
 #include "managerd/backups/core/restore_planner.h"
 #include "managerd/model/image_use.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/restores.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/plan.h"
-#include "managerd/model/mirrors.h"
-#include "common/text.h"
 
 /* ---- from which backup ---- */
 
@@ -163,13 +164,11 @@ static int choose_for_removed(struct planner *p, const struct backup_item *it,
     const Skep__Node *best = NULL;
     struct err why = { 0 };
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        if (plan_check_target(&plan, (const Skep__Node *)o, &why) == 0 &&
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        if (plan_check_target(&plan, node, &why) == 0 &&
             (best == NULL || node_unfit_for_tasks(best) ||
-             (same(object_name(o), it->item->hostname) &&
-              !node_unfit_for_tasks((const Skep__Node *)o))))
-            best = (const Skep__Node *)o;
+             (same(object_name(&node->base), it->item->hostname) && !node_unfit_for_tasks(node))))
+            best = node;
     }
     if (best == NULL)
         return err_set(e, ERR_PRECONDITION, "no node can take it; %s", why.message);
@@ -331,11 +330,9 @@ static void add_left_stopped(struct planner *p, struct restore_plan *plan)
 {
     const struct store *s = p->env->store;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        if (part_of_service(p, object_id(o)) != NULL &&
-            restore_has_left_stopped(s, (const Skep__Service *)o))
-            restore_list_add(p->arena, &plan->start_ids, &plan->start_count, object_id(o));
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        if (part_of_service(p, service->id) != NULL && restore_has_left_stopped(s, service))
+            restore_list_add(p->arena, &plan->start_ids, &plan->start_count, service->id);
     }
 }
 
@@ -377,9 +374,8 @@ static int add_parts(struct planner *p, struct err *e)
         if (rc < 0)
             return err_wrap(e, rc, "cannot restore %.80s", p->targets[i].item->name);
     }
-    for (const ProtobufCMessage *o = store_first(p->env->store, SKEP__KIND__KIND_MIRROR); o != NULL;
-         o = store_next(p->env->store, o)) {
-        int rc = check_mirror_room(p, (const Skep__Mirror *)o, e);
+    EACH_OBJECT (Skep__Mirror, mirror, p->env->store, SKEP__KIND__KIND_MIRROR) {
+        int rc = check_mirror_room(p, mirror, e);
 
         if (rc < 0)
             return rc;

@@ -4,6 +4,7 @@
 #include "common/model/subnet_edge.h"
 #include "common/text_list.h"
 #include "managerd/model/floating.h"
+#include "managerd/store/each.h"
 
 #define ENGINE_SUBNET "172.17.0.0/16" /* of docker0, unless the engine is told otherwise */
 
@@ -26,9 +27,8 @@ static bool has_route(const struct store *s, const char *address)
 
     if (ip_parse(address, &ip, NULL) < 0)
         return false;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__NodeDescription *d = ((const Skep__Node *)o)->description;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        const Skep__NodeDescription *d = node->description;
 
         for (size_t i = 0; d != NULL && d->network != NULL && i < d->network->n_routes; i++) {
             if (ip_net_parse(d->network->routes[i], &route, NULL) == 0 && ip_net_has(&route, &ip))
@@ -72,24 +72,21 @@ static int check_unused(const struct store *s, const char *address, bool by_hook
 
     if (rc < 0)
         return rc;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        if (floating_is_own((const Skep__Node *)o, &ip, !by_hook))
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        if (floating_is_own(node, &ip, !by_hook))
             return err_set(e, ERR_INVALID,
                            "--floating-address: %s is an address of node %.64s; choose one that "
                            "no host has, because Skep adds it by itself",
-                           address, object_name(o));
+                           address, object_name(&node->base));
     }
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Network *n = (const Skep__Network *)o;
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
         const char *subnet = n->vni != 0 ? subnet_with(n->ipam, n->n_ipam, &ip) : NULL;
 
         if (subnet != NULL)
             return err_set(e, ERR_INVALID,
                            "--floating-address: %s lies in %s, the subnet of network %.64s; "
                            "choose an address of the hosts' own network",
-                           address, subnet, object_name(o));
+                           address, subnet, object_name(&n->base));
     }
     return 0;
 }

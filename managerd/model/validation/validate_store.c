@@ -9,6 +9,7 @@
 #include "managerd/model/validation/checks.h"
 #include "managerd/model/validation/defaults.h"
 #include "managerd/model/validation/order.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/secret_versions.h"
@@ -245,10 +246,7 @@ static int check_port_count(size_t count, const struct store *s, struct err *e)
 {
     if (count <= PORTS_LEVEL_3_MAX)
         return 0;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, n, s, SKEP__KIND__KIND_NODE) {
         if (n->description != NULL && n->description->network != NULL && level_of_node(n) < LEVEL_4)
             return err_set(e, ERR_PRECONDITION,
                            "endpoint.ports: more than %d ports need feature level %d on every "

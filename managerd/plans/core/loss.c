@@ -178,12 +178,9 @@ static void find_volumes(struct loss *l)
     size_t room = store_count(s, SKEP__KIND__KIND_VOLUME) + 1, count = 0;
     const Skep__Volume **all = arena_array(l->arena, room, sizeof(Skep__Volume *));
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
-
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         if (!v->remote && !volume_is_missing(v) && is_named(l, v->holder->node_id) &&
-            access_sees(l->who, s, o))
+            access_sees(l->who, s, &v->base))
             all[count++] = v;
     }
     qsort(all, count, sizeof(Skep__Volume *), volume_order);
@@ -210,10 +207,7 @@ static bool has_third_node(const struct loss *l, const Skep__Volume *v, const Sk
     struct err e = { 0 };
 
     p.for_standby = true;
-    for (const ProtobufCMessage *o = store_first(env.store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(env.store, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, n, env.store, SKEP__KIND__KIND_NODE) {
         if (m != NULL
                 ? mirror_side_on(m, n->id) == NULL && mirror_host_check(&env, &need, n, &e) == 0
                 : strcmp(n->id, v->holder->node_id) != 0 &&
@@ -228,12 +222,10 @@ static void find_lone(struct loss *l)
 {
     const struct store *s = sandbox_store(l->sandbox);
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Volume *v = (const Skep__Volume *)o;
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
         const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
 
-        if ((m != NULL || volume_standby(v) != NULL) && access_sees(l->who, s, o) &&
+        if ((m != NULL || volume_standby(v) != NULL) && access_sees(l->who, s, &v->base) &&
             !has_third_node(l, v, m))
             LIST_ADD(l->arena, l->found->n_lone_ids, l->found->lone_ids,
                      arena_strdup(l->arena, m != NULL ? m->id : v->id));

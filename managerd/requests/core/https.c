@@ -12,8 +12,8 @@
 #include "managerd/model/route_claims.h"
 #include "managerd/model/route_users.h"
 #include "managerd/model/routes.h"
-#include "managerd/store/levels.h"
 #include "managerd/store/each.h"
+#include "managerd/store/levels.h"
 
 /* Agents get all routes and users in one message, which must leave room for certificates. */
 enum { TABLE_BYTES_MAX = 2 << 20, ENTRY_BYTES = 40 };
@@ -236,9 +236,7 @@ static int check_hosts(const struct control_env *env, struct err *e)
 {
     const struct store *s = env->core->store;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         const Skep__NodeDescription *d = node->description;
 
         if (!node_is_ready(node) || d == NULL)
@@ -258,9 +256,7 @@ static int check_hosts(const struct control_env *env, struct err *e)
 /* Every host serves every route, so one older agent would fail a share of the requests. */
 static int check_agents(const struct store *s, const char *option, struct err *e)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         const Skep__NodeDescription *d = node->description;
 
         if (node_is_ready(node) && d != NULL && d->network != NULL && level_of_node(node) < LEVEL_6)

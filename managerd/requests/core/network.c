@@ -14,6 +14,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/validation/checks.h"
 #include "managerd/requests/core/requests.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
 enum { CONFIG_NAME_CHARS_MAX = 128 };
@@ -66,16 +67,13 @@ static int check_host_config(const struct store *s, const Skep__NetworkSpec *spe
     if (strlen(name) > CONFIG_NAME_CHARS_MAX || !validate_chars(name, VALIDATE_ALNUM "-_.") ||
         strchr(VALIDATE_ALNUM, name[0]) == NULL)
         return err_set(e, ERR_INVALID, "config_from: \"%.64s\" is not the name of a network", name);
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (node->description != NULL && node->description->engine != NULL &&
             level_of_node(node) < LEVEL_4)
             return err_set(e, ERR_PRECONDITION,
                            "config_from: network %.64s not found in the cluster, and the agent of "
                            "node %s is too old to take it from its host; upgrade that agent",
-                           name, object_name(o));
+                           name, object_name(&node->base));
     }
     return 0;
 }
@@ -330,15 +328,13 @@ static int check_services(const struct control_env *env, const Skep__Network *n,
     char *names = (char *)"";
     size_t count = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         bool uses = spec_uses(service->spec, n) ||
                     (control_may_go_back(service) && spec_uses(service->previous_spec, n));
         if (!uses || ++count > 8)
             continue;
-        names = arena_printf(env->arena, "%s%s%s", names, count > 1 ? ", " : "", object_name(o));
+        names = arena_printf(env->arena, "%s%s%s", names, count > 1 ? ", " : "",
+                             object_name(&service->base));
     }
     if (count == 0)
         return 0;
@@ -369,10 +365,7 @@ static bool task_uses(const struct store *s, const Skep__Task *t, const Skep__Ne
 
 static int check_tasks(const struct store *s, const Skep__Network *n, struct err *e)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_TASK); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Task *t = (const Skep__Task *)o;
-
+    EACH_OBJECT (Skep__Task, t, s, SKEP__KIND__KIND_TASK) {
         if (task_uses(s, t, n))
             return err_because(
                 e, task_is_attached(t) ? REASON(NETWORK_HAS_CONTAINERS) : REASON(NONE),
@@ -469,10 +462,7 @@ int control_networks_encrypt(const struct control_env *env, const Skep__Cluster 
 /* An older agent would send in clear text between the change of its tunnel and of its VXLAN. */
 int control_networks_may_move(const struct store *s, struct err *e)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, n, s, SKEP__KIND__KIND_NODE) {
         if (n->description != NULL && n->description->network != NULL && level_of_node(n) < LEVEL_6)
             return err_set(e, ERR_PRECONDITION,
                            "--move-networks needs feature level %d on every node; upgrade or "

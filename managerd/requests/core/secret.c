@@ -11,6 +11,7 @@
 #include "managerd/model/validation/validate.h"
 #include "managerd/requests/core/requests.h"
 #include "managerd/requests/core/secret_versions.h"
+#include "managerd/store/each.h"
 #include "managerd/store/secret_versions.h"
 
 enum { SERVICES_NAMED_MAX = 8 };
@@ -269,9 +270,7 @@ static bool slots_need(const struct store *s, const Skep__Service *service,
 
 static int refuse_needed(const struct store *s, const ProtobufCMessage *file, struct err *e)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *service = (const Skep__Service *)o;
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         const char *advice = "wait until that has completed";
 
         if (!slots_need(s, service, file))
@@ -296,11 +295,10 @@ static int refuse_used(const struct control_env *env, const ProtobufCMessage *fi
     char *names = (char *)"";
     size_t count = 0;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        if (service_uses(s, (const Skep__Service *)o, file) && ++count <= SERVICES_NAMED_MAX)
-            names =
-                arena_printf(env->arena, "%s%s%s", names, count > 1 ? ", " : "", object_name(o));
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        if (service_uses(s, service, file) && ++count <= SERVICES_NAMED_MAX)
+            names = arena_printf(env->arena, "%s%s%s", names, count > 1 ? ", " : "",
+                                 object_name(&service->base));
     }
     if (count == 0)
         return refuse_needed(s, file, e);

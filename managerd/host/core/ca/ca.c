@@ -8,6 +8,7 @@
 #include "common/tls/x509.h"
 #include "managerd/host/core/ca/limited.h"
 #include "managerd/host/core/ca/rotation.h"
+#include "managerd/store/each.h"
 
 enum { SILENT_COUNT_MS = 1000 };
 
@@ -230,10 +231,7 @@ int ca_check_places(struct ca_policy *p, const struct core_env *env, const char 
     p->silent = 1; /* the node that is joining now */
     p->counted_ms = MAX(env->now_ms, (uint64_t)1);
 
-    for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(env->store, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, n, env->store, SKEP__KIND__KIND_NODE) {
         if (!ca_is_silent(n))
             continue;
         p->silent++;

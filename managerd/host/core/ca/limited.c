@@ -6,6 +6,7 @@
 #include "common/model/limited_token.h"
 #include "managerd/host/core/ca/ca.h"
 #include "managerd/model/limited_tokens.h"
+#include "managerd/store/each.h"
 
 static bool same_digest(ProtobufCBinaryData stored, const uint8_t digest[SHA256_BYTES])
 {
@@ -40,10 +41,7 @@ static void find_earlier(const struct store *s, const Skep__EnrolRequest *req,
     sha256_add(h, req->join_id.data, req->join_id.len);
     sha256_finish(h, use->digest);
     use->digest_size = SHA256_BYTES;
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *n = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, n, s, SKEP__KIND__KIND_NODE) {
         if (ca_is_silent(n) && n->role == use->token->role &&
             same_digest(n->join_digest, use->digest))
             use->earlier = n;

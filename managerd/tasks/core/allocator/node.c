@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
 static bool takes_part(const Skep__Node *node)
@@ -96,10 +97,7 @@ void nodes_run(struct allocator *a, const struct core_env *env, struct store_tx 
     a->nodes_due = a->nodes_blocked = false;
     if (ingress != NULL && !ingress->allocated)
         return; /* its allocation makes them due again */
-    for (const ProtobufCMessage *o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(env->store, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, env->store, SKEP__KIND__KIND_NODE) {
         if (has_address(node, ingress))
             continue;
         if (store_tx_full(tx)) {

@@ -13,6 +13,7 @@
 #include "common/model/task.h"
 #include "managerd/model/hostnames.h"
 #include "managerd/model/spec.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
@@ -23,10 +24,7 @@ static bool applies(const struct allocator *a, const Skep__ServiceSpec *spec)
 
 static bool agents_have(const struct allocator *a, uint32_t level)
 {
-    for (const ProtobufCMessage *o = store_first(a->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(a->store, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, a->store, SKEP__KIND__KIND_NODE) {
         if (node->description != NULL && !node_is_down(node) && level_of_node(node) < level)
             return false;
     }
@@ -134,9 +132,8 @@ static bool has_room(const struct pool *p, uint64_t replicas)
  * replicas at that address. A worker that registers its own address has no such clients. */
 static bool has_clients(const struct store *store, const Skep__ServiceSpec *spec)
 {
-    for (const ProtobufCMessage *o = store_first(store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(store, o)) {
-        const Skep__ServiceSpec *other = ((const Skep__Service *)o)->spec;
+    EACH_OBJECT (Skep__Service, service, store, SKEP__KIND__KIND_SERVICE) {
+        const Skep__ServiceSpec *other = service->spec;
 
         for (size_t i = 0; i < other->n_depends_on; i++) {
             if (strcmp(other->depends_on[i]->service, spec->annotations->name) == 0)

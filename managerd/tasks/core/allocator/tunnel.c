@@ -6,6 +6,7 @@
 #include "common/model/ports.h"
 #include "common/model/task.h"
 #include "managerd/model/network_ports.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/core/allocator/internal.h"
 
 static void add_ports(struct port_set *set, uint32_t first, uint32_t count)
@@ -24,10 +25,7 @@ static void add_published(struct port_set *set, const Skep__ServiceSpec *spec)
 
 static bool has_tasks(const struct store *s, const char *network_id)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_TASK); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Task *t = (const Skep__Task *)o;
-
+    EACH_OBJECT (Skep__Task, t, s, SKEP__KIND__KIND_TASK) {
         for (size_t i = 0; i < t->n_networks; i++) {
             if (!task_has_ended(t) && strcmp(t->networks[i]->network_id, network_id) == 0)
                 return true;
@@ -101,9 +99,8 @@ uint32_t tunnel_choose(struct allocator *a, char *reason)
 
 static bool is_misplaced(const struct store *s, const Skep__Network *n)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        if (network_ports_published(s, n, ((const Skep__Service *)o)->spec) != 0)
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        if (network_ports_published(s, n, service->spec) != 0)
             return true;
     }
     return !network_ports_in_range(n->encryption_port, network_ports_first(s));

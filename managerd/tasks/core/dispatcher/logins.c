@@ -5,6 +5,7 @@
 
 #include "managerd/model/image_use.h"
 #include "managerd/model/registry_logins.h"
+#include "managerd/store/each.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
 /* A task that is READY pulls again if its image is pruned while it waits. */
@@ -62,10 +63,7 @@ void logins_mark(struct dispatcher *d, const Skep__Cluster *before, const Skep__
 
     if (before == NULL || after == NULL || same_logins(before, after))
         return;
-    for (const ProtobufCMessage *m = store_first(s, SKEP__KIND__KIND_TASK); m != NULL;
-         m = store_next(s, m)) {
-        const Skep__Task *t = (const Skep__Task *)m;
-
+    EACH_OBJECT (Skep__Task, t, s, SKEP__KIND__KIND_TASK) {
         if (t->node_id[0] != '\0' && strcmp(auth_of(s, before, t), auth_of(s, after, t)) != 0)
             assign_tell(d, t->node_id, t->id);
     }

@@ -8,6 +8,7 @@
 #include "common/model/node.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
@@ -44,10 +45,7 @@ static bool record(struct pass *p, Skep__VolumeHost *host)
 
 static const Skep__Node *find_returned(const struct store *s, const Skep__VolumeHost *host)
 {
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
         if (node_is_ready(node) && volume_host_is_back(s, host, node, false))
             return node;
     }

@@ -144,13 +144,10 @@ bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t)
 {
     const struct store *s = p->env->store;
 
-    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(s, o)) {
-        const Skep__Service *other = (const Skep__Service *)o;
-
+    EACH_OBJECT (Skep__Service, other, s, SKEP__KIND__KIND_SERVICE) {
         if (volume_service_may_bind(other) && strcmp(other->id, p->service_id) != 0 &&
             follows(service_spec_of(p, t), other->spec) && is_in_transit(p, other)) {
-            (void)pass_watch(p, object_name(o));
+            (void)pass_watch(p, object_name(&other->base));
             return true;
         }
     }
