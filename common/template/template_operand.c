@@ -6,17 +6,6 @@
 #include "common/text.h"
 #include "common/utf8.h"
 
-int template_parse_fail(struct template_parser *p, const char *format, ...)
-{
-    char why[ERR_MESSAGE_BYTES_MAX];
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(why, sizeof(why), format, args);
-    va_end(args);
-    return err_set(p->e, ERR_INVALID, "%s", why);
-}
-
 bool template_is_space(char c)
 {
     return c == ' ' || c == '\t' || c == '\n' || c == '\r';

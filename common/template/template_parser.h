@@ -19,7 +19,8 @@ struct template_parser {
     struct err *e;
 };
 
-int template_parse_fail(struct template_parser *p, const char *format, ...) PRINTF(2, 3);
+#define template_parse_fail(p, ...) err_set((p)->e, ERR_INVALID, __VA_ARGS__)
+
 bool template_is_space(char c);
 void template_skip_space(struct template_parser *p);
 /* Consumes text, or a whole word, if it comes next. */
