@@ -2,7 +2,7 @@
  * numbers.c keeps one set of numbers, ipam.c subnets and their addresses, network.c networks (with
  * vni.c and keys.c, room.c), port.c published ports, service.c endpoints, task.c waiting tasks,
  * node.c the nodes' addresses, fixed.c, former.c and replica.c the addresses that are kept;
- * allocator.c is the core that drives them and audit.c compares it with the store. */
+ * allocator.c is the core that drives them, and cursors.c prepares a new leader's searches. */
 #ifndef SKEP_MANAGERD_TASKS_CORE_ALLOCATOR_INTERNAL_H
 #define SKEP_MANAGERD_TASKS_CORE_ALLOCATOR_INTERNAL_H
 
@@ -34,8 +34,6 @@ void numbers_deinit(struct numbers *n);
 /* An object of the store has it, or has it no longer. */
 void numbers_take(struct numbers *n, uint64_t value);
 void numbers_give(struct numbers *n, uint64_t value);
-/* Tells whether two sets have the same used numbers, numbers in flight and clash count. */
-bool numbers_equal(const struct numbers *a, const struct numbers *b);
 
 struct allocator;
 /* Chooses the next free one for the transaction that is being filled; false when there is none. */
@@ -266,7 +264,7 @@ void tasks_settle(struct allocator *a, int rc);
 void node_event(struct allocator *a, const Skep__Node *before, const Skep__Node *after);
 void nodes_run(struct allocator *a, const struct core_env *env, struct store_tx *tx);
 
-/* ---- audit.c ---- */
+/* ---- cursors.c ---- */
 
 /* Where searches go on under a new leader: behind the newest network and, in each network, behind
  * its newest task, as if there had been no change of leaders. */

@@ -38,12 +38,6 @@ void numbers_give(struct numbers *n, uint64_t value)
         (void)bits_remove(&n->used, value);
 }
 
-bool numbers_equal(const struct numbers *a, const struct numbers *b)
-{
-    return a->clash_count == b->clash_count && bits_equal(&a->used, &b->used) &&
-           bits_equal(&a->flight, &b->flight);
-}
-
 static void note(struct allocator *a, struct numbers *n, uint64_t value)
 {
     bool is_new = bits_add(&n->used, value) && bits_add(&n->flight, value);

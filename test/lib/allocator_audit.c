@@ -1,10 +1,13 @@
-/* What the index says against what the store says, and where searches go on after a restart. */
-#include <string.h>
+/* Compares the allocator's index with one that is built anew from the store. */
 #include <utlist.h>
 
 #include "managerd/tasks/core/allocator/internal.h"
 
-/* ---- audit ---- */
+static bool numbers_equal(const struct numbers *a, const struct numbers *b)
+{
+    return a->clash_count == b->clash_count && bits_equal(&a->used, &b->used) &&
+           bits_equal(&a->flight, &b->flight);
+}
 
 static int audit_net(const struct net *n, const struct net *fresh, struct err *e)
 {
@@ -98,56 +101,4 @@ int allocator_audit(const struct allocator *a, const struct store *s, struct err
     int rc = compare(a, fresh, e);
     allocator_free(fresh);
     return rc;
-}
-
-/* ---- after a restart ---- */
-
-static void go_on_behind(struct allocator *a, const char *network_id, const char *address)
-{
-    struct net *n = net_find(a, network_id);
-    struct ip_net net;
-
-    if (n == NULL || ip_net_parse_host(address, &net, NULL) < 0)
-        return;
-    for (size_t i = 0; i < n->pool_count; i++) {
-        struct numbers *numbers = &n->pools[i].numbers;
-        uint64_t at;
-
-        if (pool_number(&n->pools[i], &net.address, &at))
-            numbers->next = at >= numbers->first && at + 1 < numbers->end ? at + 1 : numbers->first;
-    }
-}
-
-/* Ended tasks count: their addresses rest. */
-void cursors_task(struct allocator *a, const Skep__Task *t)
-{
-    for (size_t i = 0; i < t->n_networks; i++) {
-        struct net *n = net_find(a, t->networks[i]->network_id);
-
-        if (n == NULL || t->meta->created_at < n->newest_ns)
-            continue;
-        n->newest_ns = t->meta->created_at;
-        for (size_t k = 0; k < t->networks[i]->n_addresses; k++)
-            go_on_behind(a, n->id, t->networks[i]->addresses[k]);
-    }
-}
-
-void cursors_networks(struct allocator *a)
-{
-    int64_t newest_ns = INT64_MIN;
-    const struct net *n;
-
-    DL_FOREACH(a->nets, n)
-    {
-        const ProtobufCMessage *o = store_get(a->store, SKEP__KIND__KIND_NETWORK, n->id);
-
-        if (o == NULL || !n->allocated || object_meta(o)->created_at < newest_ns)
-            continue;
-        newest_ns = object_meta(o)->created_at;
-        struct ip last = ip_net_last(&n->pools[0].subnet);
-
-        a->subnet_next = ip_add(&last, 1);
-        if (n->vni >= a->vnis.first && n->vni + 1 < a->vnis.end)
-            a->vnis.next = n->vni + 1;
-    }
 }
