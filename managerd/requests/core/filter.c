@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/labels.h"
 #include "common/model/task_name.h"
 #include "common/text_list.h"
 #include "managerd/model/spec.h"
@@ -137,16 +138,13 @@ static bool is_project_record(const ProtobufCMessage *o)
 {
     const Skep__Annotations *a =
         object_kind(o) == SKEP__KIND__KIND_CONFIG ? object_annotations(o) : NULL;
+    const char *stack = labels_get(a, STACK_LABEL, NULL);
+    char name[128];
 
-    for (size_t i = 0; a != NULL && i < a->n_labels; i++) {
-        char name[128];
-
-        if (strcmp(a->labels[i]->key, STACK_LABEL) != 0)
-            continue;
-        (void)snprintf(name, sizeof(name), PROJECT_FOLDERS_CONFIG, a->labels[i]->value);
-        return strcmp(a->name, name) == 0;
-    }
-    return false;
+    if (stack == NULL)
+        return false;
+    (void)snprintf(name, sizeof(name), PROJECT_FOLDERS_CONFIG, stack);
+    return strcmp(a->name, name) == 0;
 }
 
 bool control_filter_matches(const Skep__ObjectFilter *f, const ProtobufCMessage *o,

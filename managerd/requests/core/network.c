@@ -19,12 +19,6 @@
 
 enum { CONFIG_NAME_CHARS_MAX = 128 };
 
-static const Skep__Network *next_network(const struct store *s, const Skep__Network *n)
-{
-    return (const Skep__Network *)(n == NULL ? store_first(s, SKEP__KIND__KIND_NETWORK)
-                                             : store_next(s, &n->base));
-}
-
 static bool is_predefined(const Skep__NetworkSpec *spec)
 {
     return labels_get(spec->annotations, NETWORK_PREDEFINED, NULL) != NULL;
@@ -50,9 +44,8 @@ static int check_name(const struct store *s, const Skep__NetworkSpec *spec, stru
 
 static int check_ingress(const struct store *s, const Skep__NetworkSpec *spec, struct err *e)
 {
-    for (const Skep__Network *n = next_network(s, NULL); spec->ingress && n != NULL;
-         n = next_network(s, n)) {
-        if (n->spec->ingress)
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
+        if (spec->ingress && n->spec->ingress)
             return err_set(e, ERR_EXISTS, "ingress network (%s) is already present",
                            object_name(&n->base));
     }
@@ -83,9 +76,8 @@ static int check_config_from(const struct store *s, Skep__NetworkSpec *spec, str
 {
     const ProtobufCMessage *found = NULL;
 
-    for (const Skep__Network *n = next_network(s, NULL); spec->config_only && n != NULL;
-         n = next_network(s, n)) {
-        if (strcasecmp(n->spec->config_from, spec->annotations->name) == 0)
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
+        if (spec->config_only && strcasecmp(n->spec->config_from, spec->annotations->name) == 0)
             return err_set(e, ERR_EXISTS,
                            "network %s takes a configuration of this name from each host; choose "
                            "another name",
@@ -146,12 +138,10 @@ static bool names_ipv4(const Skep__NetworkSpec *spec)
  * (managerd/tasks/core/allocator/room.c): no user chose its subnet, and nothing uses it. */
 static bool makes_room(const struct store *s, const Skep__Network *n)
 {
-    const ProtobufCMessage *o;
-
     if (names_ipv4(n->spec))
         return false;
-    for (o = store_first(s, SKEP__KIND__KIND_SERVICE); o != NULL; o = store_next(s, o)) {
-        const Skep__Endpoint *at = ((const Skep__Service *)o)->endpoint;
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        const Skep__Endpoint *at = service->endpoint;
 
         for (size_t i = 0; at != NULL && i < at->n_replica_addresses; i++)
             if (strcmp(at->replica_addresses[i]->network_id, n->id) == 0)
@@ -160,9 +150,7 @@ static bool makes_room(const struct store *s, const Skep__Network *n)
             if (strcmp(at->virtual_ips[i]->network_id, n->id) == 0)
                 return false;
     }
-    for (o = store_first(s, SKEP__KIND__KIND_TASK); o != NULL; o = store_next(s, o)) {
-        const Skep__Task *t = (const Skep__Task *)o;
-
+    EACH_OBJECT (Skep__Task, t, s, SKEP__KIND__KIND_TASK) {
         for (size_t i = 0; t->status->state <= SKEP__TASK_STATE__TASK_RUNNING && i < t->n_networks;
              i++)
             if (strcmp(t->networks[i]->network_id, n->id) == 0)
@@ -233,9 +221,9 @@ static int check_subnets(const struct store *s, const Skep__NetworkSpec *spec, s
 
     if (!network_is_overlay(spec) || spec->n_ipam == 0)
         return 0;
-    for (const Skep__Network *n = next_network(s, NULL); rc == 0 && n != NULL;
-         n = next_network(s, n))
-        rc = check_against_network(s, spec, n, e);
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NETWORK); rc == 0 && o != NULL;
+         o = store_next(s, o))
+        rc = check_against_network(s, spec, (const Skep__Network *)o, e);
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_NODE); rc == 0 && o != NULL;
          o = store_next(s, o))
         rc = check_against_node(spec, (const Skep__Node *)o, e);
@@ -249,7 +237,7 @@ static int check_vni(const struct store *s, const Skep__NetworkSpec *spec, struc
 
     if (option == NULL || text_parse_u64(option, &vni, NULL) < 0) /* validated */
         return 0;
-    for (const Skep__Network *n = next_network(s, NULL); n != NULL; n = next_network(s, n)) {
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
         if (n->vni == vni)
             return err_set(e, ERR_INVALID, "driver.options: VNI %u is used by network %s",
                            (unsigned)vni, object_name(&n->base));
@@ -378,9 +366,8 @@ static int check_tasks(const struct store *s, const Skep__Network *n, struct err
 
 static int check_dependents(const struct store *s, const Skep__Network *n, struct err *e)
 {
-    for (const Skep__Network *o = next_network(s, NULL); n->spec->config_only && o != NULL;
-         o = next_network(s, o)) {
-        if (strcmp(o->spec->config_from, object_name(&n->base)) == 0)
+    EACH_OBJECT (Skep__Network, o, s, SKEP__KIND__KIND_NETWORK) {
+        if (n->spec->config_only && strcmp(o->spec->config_from, object_name(&n->base)) == 0)
             return err_set(e, ERR_PRECONDITION, "configuration network %s is in use by network %s",
                            object_name(&n->base), object_name(&o->base));
     }
@@ -425,7 +412,7 @@ int control_networks_encrypt(const struct control_env *env, const Skep__Cluster 
     const Skep__Network *ingress = NULL;
     const char *names = "";
 
-    for (const Skep__Network *n = next_network(s, NULL); n != NULL; n = next_network(s, n)) {
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
         if (encryption_apply(env->arena, cluster, n->spec) == n->spec)
             continue;
         const char *stack = access_stack_label(n->spec->annotations);
@@ -476,7 +463,7 @@ void control_networks_move(const struct control_env *env, struct store_tx *tx)
 {
     const struct store *s = env->core->store;
 
-    for (const Skep__Network *n = next_network(s, NULL); n != NULL; n = next_network(s, n)) {
+    EACH_OBJECT (Skep__Network, n, s, SKEP__KIND__KIND_NETWORK) {
         Skep__Network next = *n;
 
         next.move_requested = true;

@@ -49,17 +49,14 @@ static struct port_set *find_taken(struct allocator *a)
 {
     struct port_set *set = ARENA_NEW(&a->scratch, struct port_set);
     const Skep__Cluster *cluster = store_cluster(a->store);
-    const ProtobufCMessage *o;
 
     add_ports(set, ALLOCATOR_PORT_FIRST, ALLOCATOR_PORT_LAST - ALLOCATOR_PORT_FIRST + 1);
     add_ports(set, cluster != NULL ? cluster->spec->data_path_port : 0, 1);
-    for (o = store_first(a->store, SKEP__KIND__KIND_NETWORK); o != NULL;
-         o = store_next(a->store, o))
-        add_ports(set, ((const Skep__Network *)o)->encryption_port, ENCRYPTION_BLOCK_PORTS);
-    for (o = store_first(a->store, SKEP__KIND__KIND_SERVICE); o != NULL;
-         o = store_next(a->store, o)) {
-        add_published(set, ((const Skep__Service *)o)->spec);
-        add_published(set, ((const Skep__Service *)o)->previous_spec); /* for a rollback */
+    EACH_OBJECT (Skep__Network, network, a->store, SKEP__KIND__KIND_NETWORK)
+        add_ports(set, network->encryption_port, ENCRYPTION_BLOCK_PORTS);
+    EACH_OBJECT (Skep__Service, service, a->store, SKEP__KIND__KIND_SERVICE) {
+        add_published(set, service->spec);
+        add_published(set, service->previous_spec); /* for a rollback */
     }
     forget_ended(a);
     for (size_t i = 0; i < a->leaving_count; i++)

@@ -11,6 +11,7 @@
 #include "managerd/model/floating.h"
 #include "managerd/model/host_name.h"
 #include "managerd/model/spec.h"
+#include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 
 enum { AGAIN_MS = 5000, PREFIX_MIN_V4 = 8, PREFIX_MIN_V6 = 16, TEXT_BYTES_MAX = 256 };
@@ -65,17 +66,13 @@ static char *address_problem(const struct core_env *env, const Skep__Node *old,
     const char *seen =
         c->address[0] != '\0' || old->status == NULL ? c->address : old->status->address;
     bool first = old->description == NULL || old->description->network == NULL, known = first;
-    const ProtobufCMessage *o;
     struct ip ip;
 
     if (address[0] == '\0' || strcmp(address, seen) == 0 ||
         (!first && strcmp(address, claimed(old->description)) == 0) ||
         ip_parse(address, &ip, NULL) < 0)
         return NULL;
-    for (o = store_first(env->store, SKEP__KIND__KIND_NODE); o != NULL;
-         o = store_next(env->store, o)) {
-        const Skep__Node *node = (const Skep__Node *)o;
-
+    EACH_OBJECT (Skep__Node, node, env->store, SKEP__KIND__KIND_NODE) {
         if (strcmp(node->id, old->id) == 0)
             continue;
         if (node->status != NULL && node->status->state != SKEP__NODE_STATE__NODE_DOWN &&

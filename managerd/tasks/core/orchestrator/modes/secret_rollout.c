@@ -11,6 +11,7 @@
 #include "managerd/model/protected.h"
 #include "managerd/model/route_claims.h"
 #include "managerd/model/secret_rollout.h"
+#include "managerd/store/each.h"
 #include "managerd/store/secret_versions.h"
 #include "managerd/tasks/core/orchestrator/modes/modes.h"
 
@@ -26,12 +27,6 @@ struct watch {
     Skep__FileRollout rollout;
 };
 
-static const Skep__Service *next_service(const struct watch *w, const Skep__Service *after)
-{
-    return (const Skep__Service *)store_after(w->env->store, SKEP__KIND__KIND_SERVICE,
-                                              after != NULL ? after->id : "");
-}
-
 static void write_version(const struct watch *w, const ProtobufCMessage *file,
                           const Skep__FileVersion *version)
 {
@@ -44,7 +39,7 @@ static void write_version(const struct watch *w, const ProtobufCMessage *file,
 /* A job has no update that could fail. The updates that wait for it record its failure. */
 static bool blocks_rollout(const struct watch *w, const Skep__Service *job)
 {
-    for (const Skep__Service *s = next_service(w, NULL); s != NULL; s = next_service(w, s)) {
+    EACH_OBJECT (Skep__Service, s, w->env->store, SKEP__KIND__KIND_SERVICE) {
         const struct awaited on = update_awaited(s->update_status);
 
         if (file_is_rolling_out(s, object_id(w->file)) && on.reason == REASON(DEPENDENCY_FAILED) &&
@@ -99,7 +94,7 @@ static uint64_t judge(struct watch *w)
     int64_t age_ms = (w->env->wall_ns - w->rollout.started_at) / NS_PER_MS;
     bool updating = false, awaited = false;
 
-    for (const Skep__Service *s = next_service(w, NULL); s != NULL; s = next_service(w, s)) {
+    EACH_OBJECT (Skep__Service, s, w->env->store, SKEP__KIND__KIND_SERVICE) {
         if (has_failed(w, s)) {
             w->rollout.failure = arena_printf(w->arena, "version %" PRIu64 " failed in service %s",
                                               w->version.number, object_name(&s->base));
@@ -139,7 +134,7 @@ static bool has_lost_port(const struct watch *w, const Skep__Service *s)
 
     if (was == NULL || message_equal(&was->base, (const ProtobufCMessage *)s->spec->endpoint))
         return false;
-    for (const Skep__Service *o = next_service(w, NULL); o != NULL; o = next_service(w, o)) {
+    EACH_OBJECT (Skep__Service, o, w->env->store, SKEP__KIND__KIND_SERVICE) {
         const Skep__EndpointSpec *asked = o->spec->endpoint;
 
         for (size_t i = 0; o != s && i < was->n_ports; i++) {
@@ -224,7 +219,7 @@ static void go_back(struct watch *w)
         write_version(w, w->file, &w->version);
         return;
     }
-    for (const Skep__Service *s = next_service(w, NULL); s != NULL; s = next_service(w, s)) {
+    EACH_OBJECT (Skep__Service, s, w->env->store, SKEP__KIND__KIND_SERVICE) {
         if (!file_is_followed(s->spec, object_id(w->file)))
             continue;
         /* The judge of releases decides what returns after a protected project's deployment. */
