@@ -103,7 +103,6 @@ struct verdict {
     struct cause schedule_cause;
     int64_t last_success_ns;        /* the end of a scheduled run; 0 = none is in the history */
     const Skep__Task *last_failure; /* of any spec and age; an exit that is restarted counts too */
-    uint64_t recent_failures;       /* of the current spec, in the last five minutes */
     bool crash_loop;
 };
 

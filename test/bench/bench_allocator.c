@@ -10,6 +10,7 @@
 #include "common/assert.h"
 #include "common/clock.h"
 #include "managerd/tasks/core/allocator/allocator.h"
+#include "test/lib/allocator_audit.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 

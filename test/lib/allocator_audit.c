@@ -1,4 +1,5 @@
-/* Compares the allocator's index with one that is built anew from the store. */
+#include "test/lib/allocator_audit.h"
+
 #include <utlist.h>
 
 #include "managerd/tasks/core/allocator/internal.h"

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "test/lib/allocator_audit.h"
 #include "test/lib/spec_text.h"
 
 static struct arena *arena(struct allocator_rig *r)

@@ -1,4 +1,5 @@
-/* Finds contradictions in the state of one Raft member. */
+#include "test/lib/raft_invariants.h"
+
 #include "common/assert.h"
 #include "managerd/consensus/raft/internal.h"
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "test/lib/allocator_audit.h"
 #include "test/sim/cluster_internal.h"
 #include "test/sim/cluster_rules.h"
 

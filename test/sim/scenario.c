@@ -7,6 +7,7 @@
 
 #include "common/assert.h"
 #include "managerd/consensus/raft/codec.h"
+#include "test/lib/raft_invariants.h"
 #include "test/sim/scenario_internal.h"
 
 /* ---- output ---- */

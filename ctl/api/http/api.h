@@ -25,7 +25,6 @@ enum {
     API_VERSION_MAX = 51,
     API_SEGMENTS_MAX = 32, /* segments in a path */
     API_PARAMS_MAX = 64,
-    API_URI_BYTES_MAX = 16 << 10,
     API_BODY_BYTES_MAX = 4 << 20, /* the most that a manager accepts in one call */
 };
 

@@ -507,8 +507,4 @@ size_t raft_peers(const struct raft *r, struct raft_peer_status *ret_peers);
 /* Leader: a quorum was heard from within an election timeout. Others: the leader was. */
 bool raft_has_quorum(const struct raft *r, uint64_t now_ms);
 
-/* NULL, or the first internal contradiction found, in words. Tests assert it after every step.
- * O(members); O(entries) when deep. */
-const char *raft_invariants(const struct raft *r, bool deep);
-
 #endif

@@ -49,9 +49,4 @@ void allocator_free(struct allocator *a);
 
 extern const struct core_ops allocator_ops;
 
-/* Compares what is in memory with what the store says, for tests and simulations, between
- * transactions of the core: every address, port and VNI that a live object has is taken once, by it
- * alone, and nothing else is. -ERR_INTERNAL names the difference. O(objects). */
-int allocator_audit(const struct allocator *a, const struct store *s, struct err *e) MUST_CHECK;
-
 #endif

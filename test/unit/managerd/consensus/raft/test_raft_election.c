@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "managerd/consensus/raft/internal.h"
+#include "test/lib/raft_invariants.h"
 #include "test/lib/unit.h"
 
 /* Three voters 1 to 3 and a learner 4; the node under test is 1. */

@@ -3,6 +3,7 @@
 
 #include "managerd/consensus/raft/codec.h"
 #include "managerd/consensus/raft/internal.h"
+#include "test/lib/raft_invariants.h"
 #include "test/lib/unit.h"
 
 /* A member gone mad (or its key stolen) says anything that decodes: in plausible and in impossible

@@ -5,6 +5,7 @@
 #include "common/crc32c.h"
 #include "managerd/consensus/raft/codec.h"
 #include "managerd/consensus/raft/internal.h"
+#include "test/lib/raft_invariants.h"
 #include "test/lib/unit.h"
 
 static struct raft_member member(uint64_t id)

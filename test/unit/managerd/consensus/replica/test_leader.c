@@ -19,6 +19,7 @@
 #include "managerd/tasks/core/scheduler/scheduler.h"
 #include "managerd/tasks/part.h"
 #include "proto/ca.pb-c.h"
+#include "test/lib/allocator_audit.h"
 #include "test/lib/fixture.h"
 #include "test/lib/pki.h"
 #include "test/lib/tmpdir.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "test/lib/allocator_audit.h"
 #include "test/lib/allocator_rig.h"
 #include "test/lib/unit.h"
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "test/lib/allocator_audit.h"
 #include "test/lib/allocator_rig.h"
 #include "test/lib/unit.h"
 #include "test/sim/cluster_rules.h"
