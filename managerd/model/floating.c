@@ -239,12 +239,13 @@ static enum standing standing_of(const struct store *s, const Skep__FloatingAddr
         seen.fitness = NULL; /* an unfit holder is better than none */
     if (obstacle_of(&a, &seen, f->address, has_routes, link_needed) != NULL)
         return UNABLE;
-    if (e != NULL)
-        return e->outcome == FLOATING_OUTCOME(REFUSED) ? REFUSED : FAILED;
+    if (e != NULL) /* visitors who have no host lose nothing by another try */
+        return is_lost || e->outcome == FLOATING_OUTCOME(REFUSED) ? REFUSED : FAILED;
     if (node_is_drained(node) || node_unfit_for_visitors(node))
         return steps_back ? FORMER : UNFIT;
     /* After so many hosts, the cause lies elsewhere. */
-    return f->n_tried >= FLOATING_TRIED_MAX && floating_is_rejected(f) ? FAILED : SOUND;
+    return f->n_tried >= FLOATING_TRIED_MAX && floating_is_rejected(f) && !steps_back ? FAILED
+                                                                                      : SOUND;
 }
 
 /* Orders hosts of one standing. Tried hosts take turns. A host that still has the address needs no

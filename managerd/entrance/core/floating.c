@@ -250,18 +250,30 @@ struct facts {
     struct recent_count after;
 };
 
-static Skep__FloatingBaseline *baseline_of(struct arena *a, const struct core_env *env,
-                                           const struct recent *r, const Skep__FloatingAddress *old)
+/* Notes what visitors got before a move. Hosts that failed in earlier moves were passed over for
+ * its first choice, and are candidates again if that fails. */
+static void begin_move(struct arena *a, const struct core_env *env, const struct recent *r,
+                       const Skep__FloatingAddress *old, Skep__FloatingAddress *record)
 {
+    const Skep__FloatingAddress was = *record;
     const uint64_t from_ms = env->now_ms - MIN(env->now_ms, (uint64_t)MINUTE_MS);
     const uint32_t ppm = recent_baseline_ppm(r, env->now_ms);
     Skep__FloatingBaseline *b = MESSAGE_NEW(a, floating_baseline);
 
-    b->node_id = old->node_id;
+    /* There is no way back to an unfit host that visitors no longer reached. */
+    if (!node_unfit_for_visitors(store_node(env->store, old->node_id)) ||
+        recent_since(r, env->now_ms - MIN(env->now_ms, (uint64_t)REPORTS_MS)).requests > 0)
+        b->node_id = old->node_id;
     /* Without counts, as on a new leader, this assumes a site that fails a fifth of them. */
     b->requests = MAX(recent_since(r, from_ms).requests, (uint64_t)PROOF_REQUESTS);
     b->failed = ppm > PPM / 2 ? b->requests : b->requests * ppm / PPM; /* an outage is complete */
-    return b;
+    record->before = b;
+    record->n_tried = 0;
+    record->tried = NULL;
+    for (size_t i = 0; i < was.n_tried; i++) {
+        if (was.tried[i]->outcome == FLOATING_OUTCOME(REFUSED))
+            LIST_ADD(a, record->n_tried, record->tried, was.tried[i]);
+    }
 }
 
 /* A lack of requests is no failure: the visitors may have left, or the provider may be slow. */
@@ -323,7 +335,7 @@ static void judge_move(struct floating *f, struct memo *m, struct arena *a,
     if (holder == NULL)
         r->before = NULL; /* it would be outdated */
     else if (moves && old->arrived && r->before == NULL && f->has_routes)
-        r->before = baseline_of(a, env, traffic_of_host(f->traffic, old->node_id), old);
+        begin_move(a, env, traffic_of_host(f->traffic, old->node_id), old, r);
     /* Until a silent host is down, every proxy may send requests to its tasks. */
     if (moves || old == NULL || !old->arrived || m->arrived_ms == 0 ||
         (r->before != NULL && node_is_disconnected(store_node(s, r->before->node_id))))

@@ -78,6 +78,10 @@ static void list_hosts(struct round *r)
  */
 static bool is_in_maintenance(const struct store *s, const Skep__Node *node)
 {
+    for (size_t i = 0; i < store_cluster(s)->n_floating; i++) {
+        if (strcmp(store_cluster(s)->floating[i]->node_id, node->id) == 0)
+            return false; /* visitors still depend on it */
+    }
     return node_is_drained(node) && !node_unfit_for_visitors(node) && !fitness_has_tasks(s, node);
 }
 

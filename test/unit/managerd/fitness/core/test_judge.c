@@ -262,6 +262,13 @@ TEST(a_drain_hides_no_fault)
     ck_assert_str_eq(after("Eb", 60), "-T-");
     ck_assert_str_eq(after("", 8), "---");
     ck_assert_str_eq(after("Eb", 8), "---"); /* now it is maintenance */
+    CLEANUP_ARENA struct arena a = { 0 };
+    ProtobufCMessage *cluster = message_clone_arena(&a, &store_cluster(w.store)->base);
+
+    spec_set_all(cluster, &a, "floating[0].node_id=b");
+    store_tx_update(w.tx, cluster, 0, 0);
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    ck_assert_str_eq(after("Eb", 20), "-T-"); /* unless it holds a floating address */
 }
 
 TEST(the_loss_of_the_third_host_cures_nothing)
