@@ -496,7 +496,8 @@ static void start_without_leader(struct task *t, const struct task_inputs *in, u
     t->engine_lost = end.evicted; /* the old exit stays an eviction if the start gets lost */
     t->attached = t->unhealthy = t->stop_failed = t->evicted = false;
     t->health.failing = t->health.unproven = t->health.awaits_turn = false;
-    t->health.was_healthy &= t->health.passed_at_ns != 0; /* or the check may have ended it */
+    /* Without a pass in this run, the check may be what has ended it. */
+    t->health.was_healthy &= task_health_passed_early(&t->health, &t->container);
     t->stop_at_ms = t->requests_until_ms = t->ended_ms = 0;
 }
 

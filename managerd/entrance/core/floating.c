@@ -260,10 +260,7 @@ static void begin_move(struct arena *a, const struct core_env *env, const struct
     const uint32_t ppm = recent_baseline_ppm(r, env->now_ms);
     Skep__FloatingBaseline *b = MESSAGE_NEW(a, floating_baseline);
 
-    /* There is no way back to an unfit host that visitors no longer reached. */
-    if (!node_unfit_for_visitors(store_node(env->store, old->node_id)) ||
-        recent_since(r, env->now_ms - MIN(env->now_ms, (uint64_t)REPORTS_MS)).requests > 0)
-        b->node_id = old->node_id;
+    b->node_id = old->node_id;
     /* Without counts, as on a new leader, this assumes a site that fails a fifth of them. */
     b->requests = MAX(recent_since(r, from_ms).requests, (uint64_t)PROOF_REQUESTS);
     b->failed = ppm > PPM / 2 ? b->requests : b->requests * ppm / PPM; /* an outage is complete */

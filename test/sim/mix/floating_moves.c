@@ -164,8 +164,10 @@ static void check(struct scene *s, unsigned first)
     const bool is_served = s->defects[s->at] == SOUND && is_connected(s, s->at);
     /* A site that fails everywhere uses up the candidates, and a quiet one shows nothing. */
     const bool is_clear = s->trouble != TASKS_UNREACHABLE && (s->is_busy || broken == 0);
+    /* Visitors whom a host has failed step back, rather than wait for one that was refused. */
+    const bool may_return = s->trouble == PROVIDER_REFUSES && broken > 0 && is_told(l);
 
-    if (is_clear && sound > 0 && (!is_served || s->at == first))
+    if (is_clear && sound > 0 && (!is_served || (s->at == first && !may_return)))
         life_break(l, "E3: the visitors go to n%u, although %u other hosts are sound", s->at,
                    sound);
     if (is_clear && usable > 0 && is_connected(s, first) && !is_served)

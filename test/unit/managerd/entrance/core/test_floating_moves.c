@@ -383,16 +383,6 @@ TEST(an_unfit_former_holder_gives_the_address_up_when_it_gets_worse)
     ck_assert_str_eq(trail, "2312");
 }
 
-TEST(an_unfit_host_that_no_visitor_reached_does_not_get_the_address_back)
-{
-    hosts[1] = NO_VISITORS;
-    hosts[2] = hosts[3] = CUT_OFF;
-    run(12);
-    change("n1", "fitness.verdict=NO_VISITORS");
-    run(300);
-    ck_assert_str_eq(trail, "23");
-}
-
 TEST(a_host_that_failed_in_an_earlier_move_follows_one_that_fails_now)
 {
     hosts[2] = CUT_OFF;
