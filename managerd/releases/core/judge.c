@@ -229,8 +229,8 @@ static void take_step(const struct release_look *l, const struct findings *x,
     case STEP_AWAIT_TASKS:
         enter(l, PHASE_REPLACING);
         break;
-    case STEP_COUNT_ANEW:
-        w->counted_ms = l->env->now_ms;
+    case STEP_COUNT_ANEW: /* requests that hang in the old tasks fail only later */
+        w->counted_ms = l->env->now_ms + RELEASE_RECONNECT_MS;
         enter(l, PHASE_WATCHING);
         break;
     case STEP_SUSPECT:

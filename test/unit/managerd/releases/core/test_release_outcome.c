@@ -32,6 +32,20 @@ TEST_LOOP(the_new_version_serves_in_the_end, 0, 60)
         ck_assert_int_eq(release()->rollback, ROLLBACK(UNWATCHED));
 }
 
+TEST(requests_that_hung_in_the_old_tasks_do_not_count)
+{
+    per_second = 20;
+    send("web", "slow-8:2", WEB);
+    broken = "web:1";
+    while (service_is_updating(world_service(w, "web")))
+        visit(1);
+    noise_percent = 50; /* their visitors give up */
+    visit(10);
+    noise_percent = 0;
+    ends_as(RELEASE(PASSED), "");
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNWATCHED));
+}
+
 /* ---- the watch of the rollback ---- */
 
 #define YEARLY "replicated_job.max_concurrent=1 schedule.expression=@yearly"
