@@ -12,6 +12,9 @@ void consent_init(struct ctl *c);
 int consent_ask(struct ctl *c, char *const *harms, size_t count, struct err *e) MUST_CHECK;
 /* Does so for a plan, which may be NULL, unless the command has its yes already. */
 int consent_to_plan(struct ctl *c, const Skep__PlanResponse *plan, struct err *e) MUST_CHECK;
+/* Asks about what is often a mistake, but may be meant. Only warns in a script, in a dry run, with
+ * --yes, and in a command without that option. */
+int consent_ask_or_warn(struct ctl *c, char *const *risks, size_t count, struct err *e) MUST_CHECK;
 /* Makes a command's writes in a silent dry run, to ask once and before the first of them. */
 int consent_rehearse(struct ctl *c, int (*writes)(struct ctl *c, const void *ctx), const void *ctx,
                      struct err *e) MUST_CHECK;
