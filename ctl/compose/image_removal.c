@@ -47,7 +47,7 @@ static bool remove_name(struct ctl *c, const struct objects *nodes, const char *
     struct cluster_image image;
     bool gone = true;
 
-    if (image_find(ctl_context(c), name, &image, NULL) == 0) {
+    if (image_find(ctl_context(c), NULL, name, &image, NULL) == 0) {
         (void)err_set(e, ERR_PRECONDITION, "a service or one of its revisions needs it");
         return false;
     }

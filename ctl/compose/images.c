@@ -41,6 +41,18 @@ static int push_local(struct image_choice *c, struct chosen_image *x, struct err
     return image_push(ctl_context(ctl), x->name, &x->image, e);
 }
 
+/* A build or `compose push` also moves the name on its node's engine. Tells whether this host's
+ * image is a project's build, or is older than the latest one of any project. */
+static bool is_local_outdone(struct context *c, const struct chosen_image *x)
+{
+    const char *reference = image_name_reference(c->arena, x->name, x->local->hex);
+    struct cluster_image m;
+
+    return (image_find(c, NULL, reference, &m, NULL) == 0 && m.record->n_projects > 0) ||
+           (image_find(c, NULL, x->name, &m, NULL) == 0 &&
+            !local_image_replaces_record(x->local, m.record));
+}
+
 /* Finds out what the name stands for so far. Does so once per name. */
 static int look_up(struct image_choice *c, const char *name, struct chosen_image **ret,
                    struct err *e)
@@ -56,12 +68,16 @@ static int look_up(struct image_choice *c, const char *name, struct chosen_image
 
     *x = (struct chosen_image){ .next = c->first, .name = name };
     *ret = c->first = x;
-    int rc = image_find(ctl_context(ctl), name, &x->image, e);
+    int rc = image_find(ctl_context(ctl), c->project->name, name, &x->image, e);
 
     if (pulled_is_newer(pulled, x->image.record))
         x->pulled = pulled;
     if (strchr(name, '@') == NULL)
         x->local = local_image_find(ctl, c->here, name, x->image.record);
+    if (x->local != NULL && x->image.record != NULL &&
+        local_image_replaces_record(x->local, x->image.record) &&
+        is_local_outdone(ctl_context(ctl), x))
+        x->local = NULL;
     /* A pull of 0.3.0 has no time, but its record has one. */
     if (x->local != NULL && x->pulled != NULL &&
         x->local->changed_at <= (pulled->pulled_at != 0 ? pulled->pulled_at : c->pulled.written_at))

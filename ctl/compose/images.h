@@ -1,5 +1,5 @@
 /* Chooses the image of each service of a deployment. As on one engine, a name stands for what was
- * last built, tagged or pulled. An image that is missing is pulled, or else built. */
+ * last built, tagged or pulled (see image_find()). A missing image is pulled, or else built. */
 #ifndef SKEP_CTL_COMPOSE_IMAGES_H
 #define SKEP_CTL_COMPOSE_IMAGES_H
 

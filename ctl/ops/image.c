@@ -24,11 +24,12 @@ static struct cluster_image describe(struct context *c, const Skep__Image *recor
     return (struct cluster_image){ record->reference, platform, node, record };
 }
 
-int image_find(struct context *c, const char *name, struct cluster_image *ret, struct err *e)
+int image_find(struct context *c, const char *project, const char *name, struct cluster_image *ret,
+               struct err *e)
 {
     const Skep__Image *record = NULL;
     Skep__Node *node = NULL;
-    int rc = image_records_find(c, name, &record, e);
+    int rc = image_records_find(c, project, name, &record, e);
 
     if (rc == 0)
         *ret = describe(c, record,
@@ -74,7 +75,7 @@ static Skep__Image *make_record(struct context *c, const struct arrival *in, con
     m->size_bytes = (uint64_t)MAX(json_integer_value(json_object_get(image, "Size")), 0);
     m->pushed = in->pushed;
     strings_add(c->arena, &keepers, in->node->id);
-    if (image_records_find(c, m->reference, &known, NULL) == 0) {
+    if (image_records_find(c, NULL, m->reference, &known, NULL) == 0) {
         for (size_t i = 0; i < known->n_keepers && keepers.count < 2; i++)
             strings_add_once(c->arena, &keepers, known->keepers[i]);
     }

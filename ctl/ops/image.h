@@ -51,8 +51,9 @@ int image_push(struct context *c, const char *name, struct cluster_image *ret,
 
 /* Finds the current version of a name such as "shop-web" or "shop-web:1", or the version that
  * a reference names. Returns -ERR_NOT_FOUND if none was built or pushed, also when the managers are
- * too old to know images. */
-int image_find(struct context *c, const char *name, struct cluster_image *ret,
+ * too old to know images. For a project that has built the name, the builds of other projects do
+ * not count. `project` may be NULL. */
+int image_find(struct context *c, const char *project, const char *name, struct cluster_image *ret,
                struct err *e) MUST_CHECK;
 
 /* Returns when two nodes hold the image, or one if no other node is able to. It costs little when
@@ -70,7 +71,8 @@ int image_hand_over(struct context *c, const char *node_id, struct err *e) MUST_
 /* The copy of an image on one engine. */
 struct image_copy {
     const char *node_id, *node;
-    const char *tag, *hex; /* the engine's tag, and the digest in it */
+    const char *tag, *hex;       /* the engine's tag, and the digest in it */
+    const struct strings *names; /* all of its tags there */
 };
 struct image_inventory {
     Skep__Image **images; /* sorted by name; the current version of a name comes first */

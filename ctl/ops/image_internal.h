@@ -43,8 +43,8 @@ int image_inspect_on(struct context *c, const Skep__Node *node, const char *imag
 /* Lists the records in the order of struct image_inventory. */
 int image_records_list(struct context *c, struct image_inventory *ret, struct err *e) MUST_CHECK;
 /* Finds a record as image_find() does. */
-int image_records_find(struct context *c, const char *name, const Skep__Image **ret,
-                       struct err *e) MUST_CHECK;
+int image_records_find(struct context *c, const char *project, const char *name,
+                       const Skep__Image **ret, struct err *e) MUST_CHECK;
 int image_records_put(struct context *c, Skep__Image *image, bool only_keepers,
                       struct err *e) MUST_CHECK;
 

@@ -25,7 +25,7 @@ static const Skep__Image *find_lost(struct context *c, const char *reference,
     const Skep__Image *m = NULL;
     struct image_nodes nodes;
 
-    if (reference[0] == '\0' || image_records_find(c, reference, &m, NULL) < 0 ||
+    if (reference[0] == '\0' || image_records_find(c, NULL, reference, &m, NULL) < 0 ||
         image_nodes_list(c, m, &nodes, NULL) < 0)
         return NULL;
     image_name_local(reference, tag);

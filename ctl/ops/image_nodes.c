@@ -191,7 +191,7 @@ int image_nodes_choose(struct context *c, const struct image_choice *want, const
         return rc;
     if (want->node != NULL && want->node[0] != '\0')
         return take_named(c, want->node, ret, e);
-    rc = image_records_find(c, want->name, &last, e);
+    rc = image_records_find(c, NULL, want->name, &last, e);
     if (rc == 0 || rc == -ERR_NOT_FOUND)
         rc = image_nodes_list(c, last, &nodes, e);
     if (rc < 0)

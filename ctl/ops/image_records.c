@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/compose_rules.h"
 #include "common/model/image_name.h"
+#include "common/text_list.h"
 #include "ctl/client/role.h"
 
 static int compare_records(const void *a, const void *b)
@@ -48,7 +50,45 @@ static bool is_called(const Skep__Image *m, const char *name)
             (m->reference[size] == '\0' || m->reference[size] == '@'));
 }
 
-int image_records_find(struct context *c, const char *name, const Skep__Image **ret, struct err *e)
+static bool runs(const struct objects *services, const Skep__Image *m)
+{
+    for (size_t i = 0; i < services->count; i++) {
+        if (strcmp(services->items[i]->service->spec->task->container->image, m->reference) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Changes *ret, the latest version, to the project's own if it has built this name. Below feature
+ * level 8 a record names only its last builder, so the project's services are a further sign. */
+static int find_own(struct context *c, const struct image_inventory *all, const char *project,
+                    const Skep__Image **ret, struct err *e)
+{
+    const Skep__Image *listed = NULL, *likely = NULL;
+    struct objects services = { 0 };
+    bool has_built = false;
+    Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
+
+    kv_set(c->arena, &f.n_labels, &f.labels, STACK_LABEL, project);
+    int rc = object_list(c, SKEP__KIND__KIND_SERVICE, &f, &services, e);
+
+    for (size_t i = all->image_count; i-- > 0;) {
+        const Skep__Image *m = all->images[i];
+
+        if (strcmp(m->name, (*ret)->name) != 0)
+            continue;
+        has_built |= !m->pushed && strcmp(m->stack, project) == 0;
+        if (text_list_has(m->projects, m->n_projects, project))
+            listed = m;
+        if (m->pushed || strcmp(m->stack, project) == 0 || runs(&services, m))
+            likely = m;
+    }
+    *ret = listed != NULL ? listed : has_built ? likely : *ret;
+    return rc;
+}
+
+int image_records_find(struct context *c, const char *project, const char *name,
+                       const Skep__Image **ret, struct err *e)
 {
     struct image_inventory all = { 0 };
     int rc = parse_image(c->arena, name, &name, e);
@@ -60,7 +100,8 @@ int image_records_find(struct context *c, const char *name, const Skep__Image **
     for (size_t i = 0; i < all.image_count; i++) {
         if (is_called(all.images[i], name)) {
             *ret = all.images[i];
-            return 0;
+            return project != NULL && strchr(name, '@') == NULL ? find_own(c, &all, project, ret, e)
+                                                                : 0;
         }
     }
     return err_set(e, ERR_NOT_FOUND, "the cluster has no image %.150s", name);
@@ -81,14 +122,18 @@ static void add_copies(struct context *c, const Skep__Node *node, const json_t *
                        struct image_inventory *to)
 {
     const json_t *tags = json_object_get(image, "RepoTags");
+    struct strings *names = ARENA_NEW(c->arena, struct strings);
 
     for (size_t i = 0; i < json_array_size(tags); i++) {
         const char *tag = json_string_value(json_array_get(tags, i));
 
+        if (tag != NULL)
+            strings_add(c->arena, names, arena_strdup(c->arena, tag));
         if (tag == NULL || image_name_local_hex(tag) == NULL)
             continue;
         struct image_copy *copy = ARENA_NEW(c->arena, struct image_copy);
 
+        copy->names = names;
         copy->node_id = node->id;
         copy->node = node_name(node);
         copy->tag = arena_strdup(c->arena, tag);
@@ -150,6 +195,22 @@ static bool remove_copy(struct context *c, const struct image_copy *copy)
     return rc == 0;
 }
 
+/* A build leaves its name on the engine. Once its record is gone, `up` would take it for an image
+ * that was made by hand, and deploy it in place of another project's build. */
+static void remove_name(struct context *c, struct image_copy copy,
+                        const struct image_inventory *pruned)
+{
+    for (size_t i = 0; i < pruned->image_count; i++) {
+        const Skep__Image *m = pruned->images[i], *other = NULL;
+
+        copy.tag = m->name;
+        if (m->n_projects > 0 && !m->pushed && strings_has(copy.names, m->name) &&
+            strcmp(image_name_hex(m->reference), copy.hex) == 0 &&
+            image_records_find(c, NULL, m->name, &other, NULL) == 0)
+            (void)remove_copy(c, &copy);
+    }
+}
+
 int images_prune(struct context *c, bool all, const struct strings *names,
                  struct image_inventory *ret, struct err *e)
 {
@@ -181,6 +242,7 @@ int images_prune(struct context *c, bool all, const struct strings *names,
             LIST_ADD(c->arena, ret->image_count, ret->images, before.images[i]);
     }
     for (size_t i = 0; i < before.copy_count; i++) {
+        remove_name(c, *before.copies[i], ret);
         if (!strings_has(&kept, before.copies[i]->hex) && remove_copy(c, before.copies[i]))
             LIST_ADD(c->arena, ret->copy_count, ret->copies, before.copies[i]);
     }

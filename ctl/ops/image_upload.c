@@ -140,7 +140,7 @@ static bool is_there(struct upload *u, const char *name, const json_t *local)
 static size_t count_present(const struct upload *u, const char *name, const json_t *local)
 {
     const Skep__Image *current = NULL;
-    json_t *copy = image_records_find(u->c, name, &current, NULL) == 0
+    json_t *copy = image_records_find(u->c, NULL, name, &current, NULL) == 0
                        ? find_copy(u, current->reference)
                        : NULL;
     const char *driver = json_member_text(json_object_get(copy, "GraphDriver"), "Name");

@@ -129,11 +129,11 @@ static void say_unresolved(const struct ctl *c, const char *image, const char *r
 }
 
 /* Fills in name and platforms if the image was built in the cluster or pushed into it. */
-static bool ask_cluster(struct ctl *c, struct image *to)
+static bool ask_cluster(struct ctl *c, const char *stack, struct image *to)
 {
     struct cluster_image found;
 
-    if (c->client == NULL || image_find(ctl_context(c), to->asked, &found, NULL) < 0)
+    if (c->client == NULL || image_find(ctl_context(c), stack, to->asked, &found, NULL) < 0)
         return false;
     to->name = found.reference;
     to->platforms = arena_dup(&c->arena, &found.platform, sizeof(Skep__Platform *));
@@ -152,7 +152,7 @@ const struct image *image_resolve(struct images *known, struct ctl *c, const Ske
         image = ARENA_NEW(&c->arena, struct image);
         *image = (struct image){ .next = known->first, .asked = k->image, .name = "" };
         known->first = image;
-        if (!known->registry_only && ask_cluster(c, image))
+        if (!known->registry_only && ask_cluster(c, known->stack, image))
             return image;
         if (strchr(k->image, '@') != NULL)
             image->name = k->image;

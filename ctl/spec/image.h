@@ -18,6 +18,7 @@ struct image {
 /* The images that were looked up so far. */
 struct images {
     struct image *first;
+    const char *stack;  /* whose own builds come first; may be NULL */
     bool registry_only; /* images of the cluster do not hide those of registries */
     bool quiet;         /* a failed lookup prints no warning */
 };

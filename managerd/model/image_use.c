@@ -29,6 +29,11 @@ const Skep__Image *image_current(const struct store *s, const char *name)
     return last;
 }
 
+bool image_is_current(const struct store *s, const Skep__Image *image)
+{
+    return image->n_projects > 0 || image == image_current(s, image->name);
+}
+
 bool image_is_kept_by(const struct store *s, const Skep__Image *image, const Skep__Node *node)
 {
     for (size_t i = 0; node != NULL && i < image->n_keepers; i++) {

@@ -9,6 +9,8 @@ const Skep__Image *image_first(const struct store *s);
 const Skep__Image *image_next(const struct store *s, const Skep__Image *image);
 /* Returns the version of a name that was built or pushed last, or NULL. */
 const Skep__Image *image_current(const struct store *s, const char *name);
+/* Tells whether its name stands for this version, in the cluster or in a project. */
+bool image_is_current(const struct store *s, const Skep__Image *image);
 /* Tells whether the node is a keeper, or may be a keeper's host that has joined again or was
  * restored. If the keeper was removed, that is any node which joined later. */
 bool image_is_kept_by(const struct store *s, const Skep__Image *image, const Skep__Node *node);

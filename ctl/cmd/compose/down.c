@@ -126,7 +126,7 @@ static const char *needed_record(struct ctl *c, const char *stack)
         object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, NULL) < 0)
         return "";
     for (const struct image *image = pulled.first; image != NULL; image = image->next) {
-        if (image_find(ctl_context(c), image->asked, &built, NULL) == 0) {
+        if (image_find(ctl_context(c), stack, image->asked, &built, NULL) == 0) {
             if (pulled_is_newer(image, built.record))
                 return pulled.config_id;
             continue;

@@ -237,7 +237,7 @@ static bool is_in_cluster(struct ctl *c, const struct project_service *s)
 {
     struct cluster_image image;
 
-    return image_find(ctl_context(c), s->image, &image, NULL) == 0;
+    return image_find(ctl_context(c), NULL, s->image, &image, NULL) == 0;
 }
 
 /* As in Compose, an image with the tag "latest" always counts as missing. */

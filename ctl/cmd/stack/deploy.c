@@ -143,6 +143,7 @@ static int stack_deploy(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
+    d.images.stack = d.plan.stack.name;
     introduce(&d);
     rc = deployment_look(&d, &e);
     if (rc == 0) {

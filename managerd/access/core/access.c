@@ -156,7 +156,12 @@ bool access_sees(const struct access *who, const struct store *s, const Protobuf
     if (who == NULL || who->role == ACCESS_ADMIN)
         return true;
     Skep__Kind kind = object_kind(object);
+    const Skep__Image *image = kind == SKEP__KIND__KIND_IMAGE ? (const Skep__Image *)object : NULL;
 
+    for (size_t i = 0; image != NULL && i < image->n_projects; i++) {
+        if (access_has_stack(who, image->projects[i]))
+            return true;
+    }
     for (size_t i = 0; i < ARRAY_LEN(of_stacks); i++) {
         if (kind == of_stacks[i])
             return access_has_stack(who, access_stack_of(s, object));

@@ -109,6 +109,10 @@ static int check_owner(const struct scope *c, const char *image, bool renamed, s
         if (named &&
             (scope_has_stack(c, record->stack) || access_has_repository(c->grants, record->name)))
             return 0;
+        for (size_t i = 0; named && i < record->n_projects; i++) {
+            if (scope_has_stack(c, record->projects[i]))
+                return 0;
+        }
         if (named)
             wanted = record->name;
         foreign = true;

@@ -276,8 +276,7 @@ static void add_images(struct finder *f)
          image = image_next(f->store, image)) {
         const char *hex = image_name_hex(image->reference);
 
-        if (hex != NULL &&
-            (image_digests_have(&needed, hex) || image_current(f->store, image->name) == image))
+        if (hex != NULL && (image_digests_have(&needed, hex) || image_is_current(f->store, image)))
             add_image(f, image, hex);
     }
 }

@@ -7,8 +7,10 @@
 #include "managerd/model/control.h"
 #include "managerd/model/image_use.h"
 #include "managerd/model/validation/image_ref.h"
+#include "managerd/store/revisions.h"
 
 enum { IMAGES_MAX = 2000, KEEPERS_MAX = 8, PLATFORM_BYTES_MAX = 64, STACK_BYTES_MAX = 255 };
+enum { PROJECTS_MAX = 64 };
 
 static int check(const struct control_env *env, const Skep__Image *m, struct err *e)
 {
@@ -43,17 +45,42 @@ static const Skep__Image *find(const struct store *s, const Skep__Image *like)
     return m;
 }
 
-/* Drops the unneeded versions before `current`, so that repeated builds do not fill the store. */
-static void drop_older(const struct control_env *env, const Skep__Image *current,
-                       struct store_tx *tx)
+/* Beyond the limit, only projects that have services are remembered. */
+static void add_project(const struct control_env *env, Skep__Image *m, char *project)
+{
+    if (project[0] != '\0' && !text_list_has(m->projects, m->n_projects, project) &&
+        (m->n_projects < PROJECTS_MAX || revisions_of_stack(env->core->store, project) != NULL))
+        LIST_ADD(env->arena, m->n_projects, m->projects, project);
+}
+
+/* Makes `image` the version of the project that has built it, in place of another one. Without a
+ * project, as after a push, it becomes the version of all. Drops the unneeded versions before the
+ * latest, so that repeated builds do not fill the store. */
+static void supersede(const struct control_env *env, Skep__Image *image, char *builder,
+                      struct store_tx *tx)
 {
     const struct store *s = env->core->store;
+    const Skep__Image *old = find(s, image), *latest = image_current(s, image->name);
     const struct image_digests needed = image_digests_needed(s, env->arena);
 
+    image->n_projects = 0;
+    add_project(env, image, builder);
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if (m != current && strcmp(m->name, current->name) == 0 &&
+        if (strcmp(m->name, image->name) != 0)
+            continue;
+        Skep__Image rest = *m, *heir = m == old || builder[0] == '\0' ? image : &rest;
+
+        rest.n_projects = 0;
+        for (size_t i = 0; i < m->n_projects; i++)
+            add_project(env, strcmp(m->projects[i], builder) == 0 ? image : heir, m->projects[i]);
+        /* A build from below feature level 8 has only its stack. */
+        if (m->n_projects == 0 && !m->pushed && (m == latest || builder[0] == '\0'))
+            add_project(env, strcmp(m->stack, builder) == 0 ? image : heir, m->stack);
+        if (old == NULL && m != latest && rest.n_projects == 0 &&
             !image_digests_have(&needed, image_name_hex(m->reference)))
             store_tx_remove(tx, SKEP__KIND__KIND_IMAGE, m->id, m->meta->version);
+        else if (m != old && rest.n_projects != m->n_projects)
+            store_tx_update(tx, &rest.base, 0, 0);
     }
 }
 
@@ -84,12 +111,12 @@ int control_image_put(const struct control_env *env, const ProtobufCMessage *req
         image.tagged_at = MAX(env->core->wall_ns, current != NULL ? current->tagged_at + 1 : 0);
     subject->id = old != NULL ? id_from_str(old->id) : id_from_prng(env->core->prng);
     image.id = subject->id.s;
+    if (!req->only_keepers)
+        supersede(env, &image, req->image->stack, tx);
     if (old != NULL)
         store_tx_update(tx, &image.base, 0, 0);
     else
         store_tx_create(tx, &image.base);
-    if (old == NULL && current != NULL)
-        drop_older(env, current, tx);
     return 0;
 }
 
@@ -98,7 +125,7 @@ static bool is_asked_for(const struct store *s, const Skep__ImagePruneRequest *r
 {
     if (text_list_has(req->names, MIN(req->n_names, (size_t)IMAGES_MAX), m->name))
         return true;
-    return req->n_names == 0 && (req->all || m != image_current(s, m->name));
+    return req->n_names == 0 && (req->all || !image_is_current(s, m));
 }
 
 int control_image_prune(const struct control_env *env, const ProtobufCMessage *request,

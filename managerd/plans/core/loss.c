@@ -329,7 +329,7 @@ static Skep__LostImage *lost_image(const struct loss *l, const Skep__Image *imag
         if (names_image(service->spec, image) || names_image(service->previous_spec, image))
             add_task_holders(l, service, image, &h);
     }
-    if (!h.lost || h.remaining || (count == 0 && image != image_current(s, image->name)))
+    if (!h.lost || h.remaining || (count == 0 && !image_is_current(s, image)))
         return NULL;
     Skep__LostImage *ret = ARENA_NEW(l->arena, Skep__LostImage);
 

@@ -458,7 +458,7 @@ void import_image(struct import *im, const void *object)
             add_user(im, &part, im->services[i].former->id);
     }
     if (!import_is_wanted(im, &part, true) ||
-        (part.service_count == 0 && image_current(im->former, image.name) != object))
+        (part.service_count == 0 && !image_is_current(im->former, object)))
         return;
     if (part.snapshot->id[0] == '\0') {
         if (!is_known)

@@ -55,7 +55,7 @@ static void add_cluster_images(struct keys *k, const struct store *s, const char
             add_spec(k, ((const Skep__Revision *)o)->spec);
     }
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if (image_is_kept_by(s, m, store_node(s, node_id)) && m == image_current(s, m->name))
+        if (image_is_kept_by(s, m, store_node(s, node_id)) && image_is_current(s, m))
             k->list[k->count++] = key_of(k->arena, m->reference);
     }
 }

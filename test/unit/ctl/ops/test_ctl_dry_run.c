@@ -110,7 +110,7 @@ TEST(an_old_manager_has_no_images)
     struct cluster_image image;
     struct err e = { 0 };
 
-    ck_assert_int_eq(image_find(&context, "web", &image, &e), -ERR_NOT_FOUND);
+    ck_assert_int_eq(image_find(&context, NULL, "web", &image, &e), -ERR_NOT_FOUND);
 }
 
 TEST(an_old_manager_has_no_volumes)

@@ -321,6 +321,17 @@ TEST_LOOP(an_ordinary_service_passes, 0, ARRAY_LEN(ordinary))
     ALLOWED(call(deployer, METHOD(SERVICE_REMOVE), "ref=shop_web"));
 }
 
+TEST(an_image_that_another_project_has_built_again_stays_usable)
+{
+    Skep__Image *image = fixture_edit(&f, SKEP__KIND__KIND_IMAGE, "i1");
+
+    spec_set_all(&image->base, &f.arena, "stack=blog projects[0]=blog projects[1]=shop");
+    ALLOWED(fixture_update(&f, image));
+    ALLOWED(create(deployer, "shop_web", C "image=" SHOP_IMAGE));
+    ck_assert(access_sees(&(struct access){ .role = ACCESS_DEPLOYER, .grants = deployer }, f.s,
+                          &image->base));
+}
+
 TEST(only_the_own_names_are_renewed)
 {
     Skep__Certificate *record =

@@ -68,7 +68,7 @@ static int change(control_change_fn *fn, const ProtobufCMessage *m)
     return rc < 0 || store_tx_action_count(f.tx) == 0 ? rc : fixture_apply(&f, NULL, NULL);
 }
 
-static int put(const char *reference, int keeper)
+static int put_for(const char *stack, const char *reference, int keeper)
 {
     Skep__ImagePutRequest req = SKEP__IMAGE_PUT_REQUEST__INIT;
     Skep__Platform platform = SKEP__PLATFORM__INIT;
@@ -77,11 +77,34 @@ static int put(const char *reference, int keeper)
 
     image.name = fixture_str(&f, "app:1");
     image.reference = fixture_str(&f, reference);
+    image.stack = fixture_str(&f, stack);
+    image.projects = &id; /* a client's list must not count */
+    image.n_projects = 1;
     image.platform = &platform;
     image.keepers = &id;
     image.n_keepers = 1;
     req.image = &image;
     return change(control_image_put, &req.base);
+}
+
+static int put(const char *reference, int keeper)
+{
+    return put_for("", reference, keeper);
+}
+
+/* Returns the projects whose version it is, or "gone". */
+static const char *projects_of(const char *reference)
+{
+    for (const Skep__Image *m = image_first(f.s); m != NULL; m = image_next(f.s, m)) {
+        if (strcmp(m->reference, reference) != 0)
+            continue;
+        const char *names = "";
+
+        for (size_t i = 0; i < m->n_projects; i++)
+            names = arena_printf(&f.arena, "%s%s%s", names, i > 0 ? " " : "", m->projects[i]);
+        return names;
+    }
+    return "gone";
 }
 
 static size_t prune(bool all)
@@ -160,6 +183,51 @@ TEST(the_last_version_is_current)
     ck_assert_uint_eq(prune(true), 0);
     ck_assert_int_eq(put(NGINX, 0), -ERR_INVALID);
     ck_assert_int_eq(put("skep.internal/other:1@sha256:" HEX("1111"), 0), -ERR_INVALID);
+}
+
+TEST(a_projects_build_stays_until_it_builds_again)
+{
+    ck_assert_int_eq(put_for("shop", V1, 0), 0);
+    ck_assert_int_eq(put_for("try", V1, 0), 0);
+    ck_assert_str_eq(projects_of(V1), "try shop");
+    ck_assert_int_eq(put_for("try", V2, 0), 0);
+    ck_assert_int_eq(put_for("try", V3, 0), 0);
+    ck_assert_uint_eq(prune(false), 2);
+    ck_assert_str_eq(projects_of(V1), "shop");
+    ck_assert_str_eq(projects_of(V3), "try");
+    ck_assert(is_needed(0, V1));
+    ck_assert_int_eq(put_for("shop", V2, 0), 0);
+    ck_assert_str_eq(projects_of(V1), "gone");
+    ck_assert_uint_eq(prune(true), 0);
+}
+
+TEST(a_push_becomes_the_version_of_every_project)
+{
+    ck_assert_int_eq(put_for("shop", V1, 0), 0);
+    ck_assert_int_eq(put_for("try", V2, 0), 0);
+    ck_assert_int_eq(put(V3, 0), 0);
+    ck_assert_int_eq(put_for("try", V2, 0), 0);
+    ck_assert_str_eq(projects_of(V3), "shop");
+    ck_assert_str_eq(projects_of(V2), "try");
+}
+
+TEST(the_latest_build_of_an_older_release_stays_with_its_project)
+{
+    ck_assert_int_eq(put_for("shop", V1, 0), 0);
+    Skep__Image *m = fixture_edit(&f, SKEP__KIND__KIND_IMAGE, image_first(f.s)->id);
+
+    m->n_projects = 0;
+    ck_assert_int_eq(fixture_update(&f, m), 0);
+    ck_assert_int_eq(put_for("try", V2, 0), 0);
+    ck_assert_str_eq(projects_of(V1), "shop");
+}
+
+TEST(projects_without_services_are_forgotten_beyond_a_limit)
+{
+    for (int i = 0; i < 100; i++)
+        ck_assert_int_eq(put_for(arena_printf(&f.arena, "review%d", i), V1, 0), 0);
+    ck_assert_uint_eq(image_first(f.s)->n_projects, 64);
+    ck_assert_str_eq(image_first(f.s)->projects[0], "review99");
 }
 
 /* In the second case its former node was removed. */
