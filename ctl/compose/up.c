@@ -12,7 +12,6 @@
 #include "ctl/compose/seed.h"
 #include "ctl/compose/stateless.h"
 #include "ctl/compose/ties.h"
-#include "ctl/ops/git.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/heading.h"
 #include "ctl/stack/image_volumes.h"
@@ -167,7 +166,6 @@ static int introduce(struct up *u, struct err *e)
         return rc;
     heading_begin(c, "Project", u->project.name, u->folds);
     u->deployment.tells_changes = true;
-    c->commit = git_commit_of(&c->arena, u->project.dir);
     return 0;
 }
 
@@ -193,6 +191,8 @@ int up_prepare(struct up *u, struct err *e)
         rc = introduce(u, e);
     if (rc == 0)
         rc = deployment_look(&u->deployment, e);
+    if (rc == 0 && !u->one_off)
+        rc = regression_check_checkout(&u->deployment, u->project.dir, e);
     if (rc == 0)
         rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &u->nodes, e);
     if (rc < 0)
@@ -225,6 +225,8 @@ int up_prepare(struct up *u, struct err *e)
         rc = rehearse(u, e);
     if (rc == 0)
         rc = images_choose(&u->images, e);
+    if (rc == 0 && !u->no_recreate)
+        rc = regression_check_images(&u->deployment, e);
     if (rc == 0 && !u->no_recreate)
         rc = image_volumes_check(&u->deployment, e);
     if (rc == 0 && !u->one_off && !client_is_dry(c->client))

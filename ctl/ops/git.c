@@ -18,10 +18,12 @@ static int keep_head(void *ctx, int stream, const char *data, size_t size, struc
     return buf_append(head, data, MIN(size, HEAD_BYTES - head->size));
 }
 
-/* A git that is killed must leave neither a lock nor a daemon behind. */
-#define GIT "git", "--no-optional-locks", "-c", "core.fsmonitor=", "-C"
+/* A git that is killed must leave neither a lock nor a daemon behind. Nor may it fetch objects. */
+#define GIT                                                                                        \
+    "git", "--no-optional-locks", "-c", "core.fsmonitor=", "-c", "protocol.allow=never", "-C"
 
-static bool succeeds(const char *const *argv, struct buf *head)
+/* Returns the exit status, or -1. */
+static int run(const char *const *argv, struct buf *head)
 {
     const struct spawn s = { .argv = argv,
                              .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_NULL },
@@ -32,7 +34,7 @@ static bool succeeds(const char *const *argv, struct buf *head)
     struct child child;
 
     buf_clear(head);
-    return spawn_run(&s, &w, &child, NULL) == 0 && child.status == 0;
+    return spawn_run(&s, &w, &child, NULL) == 0 ? child.status : -1;
 }
 
 const char *git_commit_of(struct arena *a, const char *folder)
@@ -43,7 +45,7 @@ const char *git_commit_of(struct arena *a, const char *folder)
     char hash[80];
 
     /* The folder may lie in an unrelated repository, such as that of a home folder. */
-    if (!succeeds(tracks, &head) || !succeeds(status, &head) ||
+    if (run(tracks, &head) != 0 || run(status, &head) != 0 ||
         sscanf(buf_str(&head), "# branch.oid %79s", hash) != 1 || !commit_is_valid(hash))
         return NULL;
     const char *line = buf_str(&head);
@@ -51,4 +53,20 @@ const char *git_commit_of(struct arena *a, const char *folder)
     while (line[0] == '#' && strchr(line, '\n') != NULL)
         line = strchr(line, '\n') + 1;
     return arena_printf(a, "%s%s", hash, line[0] != '\0' ? COMMIT_DIRTY : "");
+}
+
+bool git_lacks(struct arena *a, const char *folder, const char *commit)
+{
+    CLEANUP_BUF struct buf head = BUF_INIT(2 * HEAD_BYTES);
+    const char *object = arena_printf(a, "%.*s^{commit}", (int)strcspn(commit, "-"), commit);
+    const char *shallow[] = { GIT, folder, "rev-parse", "--is-shallow-repository", NULL };
+    const char *exists[] = { GIT, folder, "rev-parse", "-q", "--verify", object, NULL };
+    const char *contains[] = { GIT, folder, "merge-base", "--is-ancestor", object, "HEAD", NULL };
+    const char *same[] = { GIT, folder, "diff-tree", "--quiet", object, "HEAD", NULL };
+
+    if (!commit_is_valid(commit) || run(shallow, &head) != 0 ||
+        strcmp(buf_str(&head), "false\n") != 0)
+        return false;
+    /* Each answers "no" with 1, and an error with another status. */
+    return run(exists, &head) == 1 || (run(contains, &head) == 1 && run(same, &head) == 1);
 }

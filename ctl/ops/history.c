@@ -166,8 +166,8 @@ const char *history_rival(struct context *c, const char *service_id)
 
 /* ---- comparing ---- */
 
-static int spec_of(struct context *c, const Skep__HistoryMember *m, const Skep__ServiceSpec **ret,
-                   struct err *e)
+int history_spec(struct context *c, const Skep__HistoryMember *m, const Skep__ServiceSpec **ret,
+                 struct err *e)
 {
     const char *id = arena_printf(c->arena, "%s.%" PRIu64, m->service_id, m->spec_version);
     Skep__Object *o = NULL;
@@ -241,7 +241,7 @@ static int compare_members(struct context *c, Skep__HistoryMember *const pair[2]
         strcmp(pair[0]->service_id, pair[1]->service_id) == 0)
         return 0;
     for (size_t i = 0; i < 2; i++) {
-        int rc = spec_of(c, pair[i], &specs[i], e);
+        int rc = history_spec(c, pair[i], &specs[i], e);
 
         if (specs[i] == NULL)
             return rc;
@@ -299,7 +299,7 @@ static int is_alike(struct context *c, const Skep__HistoryEntry *const entries[2
             continue;
         for (size_t k = 0; k < 2; k++) {
             const Skep__ServiceSpec *spec = NULL;
-            int rc = spec_of(c, pair[k], &spec, e);
+            int rc = history_spec(c, pair[k], &spec, e);
 
             if (spec == NULL)
                 return rc;
@@ -397,7 +397,7 @@ static int describe_first(struct context *c, const Skep__History *h, const char 
                             entry->n_members > 1 ? "s" : "");
         return 0;
     }
-    int rc = spec_of(c, entry->members[0], &spec, e);
+    int rc = history_spec(c, entry->members[0], &spec, e);
 
     if (spec == NULL)
         return rc;

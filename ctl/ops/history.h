@@ -35,6 +35,10 @@ int history_stack_alternative(struct context *c, const Skep__History *h,
 bool history_alternative_keeps_replicas(struct context *c, const Skep__History *h,
                                         const Skep__HistoryEntry *to);
 
+/* Returns -ERR_STALE if the member has left the history since that was read. */
+int history_spec(struct context *c, const Skep__HistoryMember *m, const Skep__ServiceSpec **ret,
+                 struct err *e) MUST_CHECK;
+
 /* How one service differs between two revisions. */
 struct history_change {
     const char *service;

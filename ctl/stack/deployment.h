@@ -101,5 +101,10 @@ int deployment_check_start(const struct deployment *d, deployment_fn *deploy, co
                            struct err *e) MUST_CHECK;
 /* Refuses images without a digest while DOCKER_CONTENT_TRUST is set. Call it before any change. */
 int deployment_check_trust(const struct deployment *d, struct err *e) MUST_CHECK;
+/* regression.c: the first notes the checkout's commit, and asks if it lacks the deployed one. Call
+ * it before any build, which the next deployment would use. The second asks about failed images. */
+int regression_check_checkout(const struct deployment *d, const char *folder,
+                              struct err *e) MUST_CHECK;
+int regression_check_images(const struct deployment *d, struct err *e) MUST_CHECK;
 
 #endif

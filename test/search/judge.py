@@ -243,3 +243,23 @@ def differences(former, present):
     for line in difflib.ndiff(comparable(former.out), comparable(present.out)):
         if line[0] in '+-':
             yield f'standard output: {line}'
+
+
+def declined(result):
+    """Returns `checkout` or `image` if the team has said no to a question about that. This one is no rule."""
+    found = re.search(r'^\S+ is protected: (?:this (checkout) lacks|\S+ gets the (image) of)', result.text, re.M)
+    return found and result.status > 0 and (found[1] or found[2])
+
+
+def blames_checkout(result, has_commit):
+    found = re.search(r'this checkout lacks commit (\w+)', result.text)
+    if found and has_commit(found[1]):
+        return f'"{result}" says that the checkout lacks commit {found[1]}, which it has'
+
+
+def misses_checkout(result, at_terminal):
+    """Judges the deployment of a checkout that lacks a protected project's commit."""
+    if at_terminal and declined(result) != 'checkout':
+        return f'"{result}" does not ask about an older checkout'
+    if not at_terminal and not re.search('Warning: .*this checkout lacks', result.err):
+        return f'"{result}" does not warn of an older checkout'

@@ -79,6 +79,12 @@ class Checkout:
     def git(self, *words):
         return run('git', '-C', self.folder, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', *words)
 
+    def has(self, commit):
+        """Tells whether the checkout contains a commit, given by its first digits, or has the same files."""
+        trees = dict(line.split() for line in self.git('log', '--all', '--format=%H %T').splitlines())
+        own = self.git('rev-list', 'HEAD').split()
+        return any(name in own or tree == trees[own[0]] for name, tree in trees.items() if name.startswith(commit))
+
     def substitute(self, name, pattern, new):
         text, count = re.subn(pattern, new, (self.folder / name).read_text())
         assert count > 0, f'{name} of {self.app["name"]} lacks {pattern}'

@@ -46,6 +46,7 @@ class Steps:
         before = self.running_tasks()
         plan = self.laptop.run(*words, '--dry-run', '--format', 'json', folder=(checkout or self.main).folder)
         result = self.ctl(*words, checkout=checkout)
+        may_fail |= bool(judge.declined(result))
         if plan.status != 0 and result.status == 0:
             self.fail('promises', f'"{result}" has succeeded, but its dry run fails: {plan.last_line}')
         elif plan.status == 0 and result.status != 0 and not may_fail:
@@ -73,6 +74,11 @@ class Steps:
             result = self.ctl(*words, checkout=checkout, seconds=seconds)
         else:
             result = self.with_dry_run(*words, checkout=checkout, may_fail=not is_plain)
+        self.fail('code', judge.blames_checkout(result, checkout.has))
+        if about := judge.declined(result):
+            self.built = built if about == 'checkout' else self.built
+            scene.is_safe = True
+            return result
         was_given = scene.given
         self.give(files, is_certain=result.status == 0 and files.defect in GOOD)
         if 'Returning to revision' in result.text and 'has deployed the release again' not in result.text:
@@ -180,7 +186,12 @@ class Steps:
         return False
 
     def do_older(self, behind, *options):
-        self.deploy_carelessly(self.main.clone(self.folder / 'colleague', int(behind)), *options)
+        checkout, first = self.main.clone(self.folder / 'colleague', int(behind)), len(self.commands)
+        latest = max(self.laptop.ask('stack', 'history', self.name), key=lambda row: int(row['Revision']))
+        is_behind = latest['Commit'] and not checkout.has(latest['Commit'][:8])
+        self.deploy_carelessly(checkout, *options)
+        if is_behind and self.is_protected and self.scene.is_alone:
+            self.fail('code', judge.misses_checkout(self.commands[first][1], 'terminal' in self.script.traits))
         self.scene.needs_correction |= self.deployed.defect != ''
 
     def do_rename(self, what, carelessly=''):

@@ -36,6 +36,16 @@ class Rules(unittest.TestCase):
         self.assertEqual(judge.lost_entries({'a', 'b'}, listing, ['rows', 'uploads']), {'uploads': {'b'}})
         self.assertEqual(judge.lost_entries({'a'}, listing, ['rows', 'uploads']), {})
 
+    def test_older_checkout(self):
+        line = 'shop is protected: this checkout lacks commit 1a2b3c4d, on which revision 2 is based\n'
+        asked, warned = printed((0, line), status=1), printed((0, 'Warning: ' + line), err='Warning: ' + line)
+        self.assertIsNone(judge.misses_checkout(asked, at_terminal=True))
+        self.assertIsNone(judge.misses_checkout(warned, at_terminal=False))
+        self.assertTrue(judge.misses_checkout(warned, at_terminal=True))
+        self.assertTrue(judge.misses_checkout(printed(), at_terminal=False))
+        self.assertTrue(judge.blames_checkout(warned, {'1a2b3c4d'}.__contains__))
+        self.assertIsNone(judge.blames_checkout(warned, set().__contains__))
+
     def test_code(self):
         got = [Request(0, 0, '200', '2', 'setting-1'), Request(0, 0, '503')]
         self.assertIsNone(judge.wrong_code(got, {Files(version=1), Files(version=2)}))

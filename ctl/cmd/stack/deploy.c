@@ -4,7 +4,6 @@
 #include <libgen.h>
 #include <string.h>
 
-#include "ctl/ops/git.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/heading.h"
 #include "ctl/show/progress.h"
@@ -50,8 +49,10 @@ static int make(struct deployment *d, const void *resolve, struct err *e)
     /* The images of a protected stack are checked before its first change. */
     for (size_t i = 0; d->protects && i < d->plan.services.count; i++)
         (void)deployment_choose_image(d, resolve, d->plan.services.items[i]);
-    int rc = image_volumes_check(d, e);
+    int rc = regression_check_images(d, e);
 
+    if (rc == 0)
+        rc = image_volumes_check(d, e);
     if (rc == 0)
         rc = deployment_protect(d, e);
     if (rc == 0 && flags_bool(d->plan.stack.ctl->flags, "prune"))
@@ -87,7 +88,7 @@ static int await_mirrors(const struct deployment *d)
 }
 
 /* A script gets the lines of `docker stack deploy`, on both streams. */
-static void introduce(struct deployment *d)
+static int introduce(struct deployment *d, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
     struct strings files = { 0 };
@@ -95,9 +96,13 @@ static void introduce(struct deployment *d)
     d->tells_changes = c->err_terminal != NULL;
     if (d->tells_changes)
         heading_begin(c, "Stack", d->plan.stack.name, false);
-    if (parse_csv(&c->arena, flags_list_at(c->flags, "compose-file", 0), &files, NULL) == 0 &&
+    int rc = deployment_look(d, e);
+
+    if (rc == 0 &&
+        parse_csv(&c->arena, flags_list_at(c->flags, "compose-file", 0), &files, NULL) == 0 &&
         files.count > 0 && strcmp(files.items[0], "-") != 0)
-        c->commit = git_commit_of(&c->arena, dirname(files.items[0]));
+        rc = regression_check_checkout(d, dirname(files.items[0]), e);
+    return rc;
 }
 
 /* Ends a deployment whose services were awaited with this status. Returns the exit status. */
@@ -144,8 +149,7 @@ static int stack_deploy(struct ctl *c)
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
     d.images.stack = d.plan.stack.name;
-    introduce(&d);
-    rc = deployment_look(&d, &e);
+    rc = introduce(&d, &e);
     if (rc == 0) {
         stack_mirrors_leave_pinned(&d);
         rc = stack_mirrors_choose(&d, &e);

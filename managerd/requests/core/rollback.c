@@ -81,11 +81,9 @@ void rollback_warn_of_retry(const struct control_env *env, const Skep__Service *
         !release_same_tasks(store_service(s, service->id)->spec, service->spec) &&
         release_was_only_tried(s, service, service->spec) &&
         subject->warning_count < CONTROL_WARNINGS_MAX)
-        subject->warnings[subject->warning_count++] =
-            arena_printf(env->arena,
-                         "Warning: service %s gets a version that has not passed before; if you "
-                         "have changed its source since, deploy with --build",
-                         service->spec->annotations->name);
+        subject->warnings[subject->warning_count++] = arena_printf(
+            env->arena, "Warning: service %s gets a version that has not passed before",
+            service->spec->annotations->name);
 }
 
 /* ---- finding ---- */
