@@ -9,6 +9,7 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/ending.h"
 #include "ctl/compose/one_off.h"
+#include "ctl/compose/second_writer.h"
 #include "ctl/compose/seed.h"
 #include "ctl/compose/stateless.h"
 #include "ctl/compose/ties.h"
@@ -169,17 +170,59 @@ static int introduce(struct up *u, struct err *e)
     return 0;
 }
 
-static int handle_orphans(const struct up *u, struct err *e);
+static struct objects orphans_of(const struct up *u)
+{
+    struct objects orphans = { 0 };
+
+    for (size_t i = 0; i < u->deployment.there.count; i++) {
+        Skep__Object *o = u->deployment.there.items[i];
+
+        if (compose_is_orphan(&u->project, o->service))
+            LIST_ADD(&u->project.ctl->arena, orphans.count, orphans.items, o);
+    }
+    return orphans;
+}
+
+/* Orphans go first, because another service may take over their ports or their data. */
+static int handle_orphans(const struct up *u, struct err *e)
+{
+    struct ctl *c = u->project.ctl;
+    const char *ignore = project_variable(&u->project, "COMPOSE_IGNORE_ORPHANS");
+    const struct objects orphans = orphans_of(u);
+    struct strings names = { 0 };
+
+    if (flags_bool(c->flags, "remove-orphans"))
+        return compose_end_services(c, orphans, ENDING_REMOVE, NULL, e);
+    for (size_t i = 0; i < orphans.count; i++) {
+        const char *both = second_writer_find(&u->deployment, orphans.items[i]->service, false);
+
+        strings_add(&c->arena, &names, service_name(orphans.items[i]->service));
+        if (both != NULL)
+            (void)fprintf(c->err,
+                          "Warning: %s, which destroys a database; after a rename, run 'up' with "
+                          "--remove-orphans\n",
+                          both);
+    }
+    if (names.count > 0 &&
+        (ignore == NULL || (strcmp(ignore, "true") != 0 && strcmp(ignore, "1") != 0)))
+        (void)fprintf(c->err,
+                      "The Compose file no longer defines %s; --remove-orphans removes such "
+                      "services\n",
+                      strings_join(&c->arena, &names, ", "));
+    return 0;
+}
 
 /* A rehearsal is silent, but an orphan may hold the route, port or name that it was refused. */
 static int rehearse(const struct up *u, struct err *e)
 {
     int rc = deployment_rehearse(&u->deployment, deploy_copy, u, e);
 
-    if ((rc == -ERR_INVALID || rc == -ERR_EXISTS) &&
-        !flags_bool(u->project.ctl->flags, "remove-orphans"))
+    if (flags_bool(u->project.ctl->flags, "remove-orphans"))
+        return rc;
+    if (rc == -ERR_INVALID || rc == -ERR_EXISTS)
         (void)handle_orphans(u, NULL); /* only names them */
-    return rc;
+    return rc < 0 ? rc
+                  : second_writer_confirm(&u->deployment, orphans_of(u), "--remove-orphans", e);
 }
 
 int up_prepare(struct up *u, struct err *e)
@@ -243,71 +286,6 @@ int up_prepare(struct up *u, struct err *e)
     if (rc == 0 && u->taking.phase == TAKE_OVER_PREPARED)
         rc = deployment_check_start(&u->deployment, start_copy, u, e);
     return rc < 0 ? rc : make_shared_objects(u, e);
-}
-
-static bool both_write(const Skep__Mount *m, const Skep__ContainerSpec *other)
-{
-    for (size_t i = 0; i < other->n_mounts; i++) {
-        const Skep__Mount *o = other->mounts[i];
-
-        if (!m->read_only && !o->read_only && m->source[0] != '\0' && !mount_is_engine_socket(m) &&
-            strcmp(m->source, o->source) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* A renamed service runs twice on its files, as under Compose. The managers warn of other projects,
- * but only the file tells which services are former ones. */
-static void warn_of_second_writer(const struct up *u, const Skep__Service *orphan)
-{
-    const struct stack_plan *plan = &u->deployment.plan;
-
-    for (size_t i = 0; orphan->run_state == SKEP__RUN_STATE__RUN_ACTIVE && i < plan->services.count;
-         i++) {
-        const Skep__ServiceSpec *spec = plan->services.items[i];
-
-        for (size_t k = 0; k < spec->task->container->n_mounts; k++) {
-            const Skep__Mount *m = spec->task->container->mounts[k];
-
-            if (both_write(m, orphan->spec->task->container))
-                (void)fprintf(
-                    u->project.ctl->err,
-                    "Warning: %s and the former service %s both write to %s, which "
-                    "destroys a database; after a rename, run 'up' with --remove-orphans\n",
-                    compose_name(spec), compose_name(orphan->spec), m->source);
-        }
-    }
-}
-
-/* Orphans go first, because they may hold a port that another service takes over. */
-static int handle_orphans(const struct up *u, struct err *e)
-{
-    struct ctl *c = u->project.ctl;
-    const char *ignore = project_variable(&u->project, "COMPOSE_IGNORE_ORPHANS");
-    struct objects orphans = { 0 };
-    struct strings names = { 0 };
-
-    for (size_t i = 0; i < u->deployment.there.count; i++) {
-        Skep__Object *o = u->deployment.there.items[i];
-
-        if (!compose_is_orphan(&u->project, o->service))
-            continue;
-        LIST_ADD(&c->arena, orphans.count, orphans.items, o);
-        strings_add(&c->arena, &names, service_name(o->service));
-    }
-    if (!flags_bool(c->flags, "remove-orphans")) {
-        for (size_t i = 0; i < orphans.count; i++)
-            warn_of_second_writer(u, orphans.items[i]->service);
-        if (names.count > 0 &&
-            (ignore == NULL || (strcmp(ignore, "true") != 0 && strcmp(ignore, "1") != 0)))
-            (void)fprintf(c->err,
-                          "The Compose file no longer defines %s; --remove-orphans removes such "
-                          "services\n",
-                          strings_join(&c->arena, &names, ", "));
-        return 0;
-    }
-    return compose_end_services(c, orphans, ENDING_REMOVE, NULL, e);
 }
 
 /* Compose runs a completed service at every `up`. Release 0.3.0 never did, and a script may rely on

@@ -1,9 +1,10 @@
 #!/bin/bash
 # Harm to a protected project is listed and refused before anything changes, unless it is confirmed.
 # lab: -m 2 -w 0
-# seconds: 25
+# seconds: 60
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/project.sh"
+. "$here/lib/page.sh"
 answer() { in_project sh -c "echo $1 | script -qec 'ctl $2' /dev/null"; }
 versions() { ctl service inspect -f '{{json .Spec}}' shop_db && ctl config ls -q; }
 
@@ -47,4 +48,42 @@ refuses "and guards it too" "shop is protected" in_project docker -H unix:///run
 says "the file ends it" "Ending the protection of shop" compose -f compose.yaml -f off.yaml create
 says "that is audited" "project protect.*off" ctl audit
 check "down needs no yes then" compose down
+
+# ---- a renamed service ----
+
+dir=/run/protected-harm/chat
+put compose.yaml <<'YAML'
+version: "3.8"
+x-skep: {protect: true}
+x-writer: &writer
+  image: busybox
+  command: [sh, -c, 'mkdir /data/lock || echo >/data/twice; trap "sleep 3; rmdir /data/lock; exit" TERM; sleep 999 & wait']
+  volumes: ["jobs:/data"]
+  deploy: {placement: {constraints: [node.hostname==m1]}}
+services:
+  redis: *writer
+volumes: {jobs: }
+YAML
+rename() { in_project sed -i "s/^  $1:/  $2:/" compose.yaml; }
+deploy() { in_project ctl stack deploy -c compose.yaml --resolve-image never --detach=false "$@" talk; }
+was_alone() { ctl exec "$1.1" sh -c 'test -d /data/lock && test ! -e /data/twice'; }
+check "a project with a queue" compose up -d
+check "and a stack" deploy
+rename redis queue
+refuses "a second writer needs a yes" "queue and the former service redis both write to chat_jobs.*add --remove-orphans" compose up -d
+refuses "also for a command" "chat is protected: .*both write" compose run -T --rm queue
+refuses "and in a stack" "both write to talk_jobs.*add --prune" deploy
+refuses "a terminal is asked about it" "Do this in cluster" answer n "compose up -d"
+prints_nothing "none has started it" ctl service ls -q --filter name=chat_queue --filter name=talk_queue
+check "the manual's way needs one yes" answer y "$(commands docs/how-to/rename.md 'A service' 1 | cut -d' ' -f2-) --wait-timeout 100"
+eventually 10 "and the former service had stopped" was_alone chat_queue
+check "a stack is pruned" deploy --prune --yes --detach
+eventually 30 "and its former service had stopped too" was_alone talk_queue
+in_project sed -i 's/^  queue:.*/&\n  cron: *writer/' compose.yaml
+check "the file's own services may share a volume" compose create
+check "and run" compose start
+in_project sed -i '/^  cron:/d' compose.yaml
+says "one that leaves the file is no new writer" "Warning: queue and the former service cron" compose create
+rename queue third
+check "a yes allows a second writer" compose create --yes
 finish

@@ -4,6 +4,8 @@
 #include <libgen.h>
 #include <string.h>
 
+#include "ctl/compose/second_writer.h"
+#include "ctl/compose/wait.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/heading.h"
 #include "ctl/show/progress.h"
@@ -15,22 +17,34 @@
 #include "ctl/stack/release_wait.h"
 #include "ctl/watch/watch.h"
 
+static struct objects former_services(const struct deployment *d)
+{
+    struct objects former = { 0 };
+
+    for (size_t i = 0; i < d->there.count; i++) {
+        if (deployment_planned(d, service_name(d->there.items[i]->service)) == NULL)
+            LIST_ADD(&d->plan.stack.ctl->arena, former.count, former.items, d->there.items[i]);
+    }
+    return former;
+}
+
 static int prune(struct deployment *d, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
+    struct objects former = former_services(d), renamed = { 0 };
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < d->there.count; i++) {
-        const Skep__Service *service = d->there.items[i]->service;
+    for (size_t i = 0; rc == 0 && i < former.count; i++) {
+        const Skep__Service *service = former.items[i]->service;
 
-        if (deployment_planned(d, service_name(service)) != NULL)
-            continue;
         (void)fprintf(c->out, "Removing service %s\n", service_name(service));
         rc = service_send_remove(ctl_context(c), service->id, e);
         if (rc == -ERR_NOT_FOUND)
             rc = 0;
+        if (second_writer_find(d, service, true) != NULL && !client_is_dry(c->client))
+            LIST_ADD(&c->arena, renamed.count, renamed.items, former.items[i]);
     }
-    return rc;
+    return rc < 0 || renamed.count == 0 ? rc : wait_stopped(c, &renamed, UINT64_MAX, e);
 }
 
 static int make_service(struct deployment *d, Skep__ServiceSpec *spec, const char *resolve,
@@ -156,6 +170,8 @@ static int stack_deploy(struct ctl *c)
     }
     if (rc == 0 && !client_is_dry(c->client))
         rc = deployment_rehearse(&d, make, "never", &e);
+    if (rc == 0 && !client_is_dry(c->client) && !flags_bool(c->flags, "prune"))
+        rc = second_writer_confirm(&d, former_services(&d), "--prune", &e);
     if (rc == 0) {
         stack_mirrors_announce(&d);
         rc = make(&d, flags_string(c->flags, "resolve-image"), &e);
