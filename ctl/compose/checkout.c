@@ -13,6 +13,7 @@
 #include "common/hash.h"
 #include "common/model/folder_volume.h"
 #include "ctl/compose/bind_paths.h"
+#include "ctl/compose/stored_file.h"
 #include "ctl/compose/volumes.h"
 
 enum { NAME_CHARS = 8, COMPARED_BYTES_MAX = 256 << 10 };
@@ -127,6 +128,14 @@ void checkout_note(const struct project *p, bool copied, struct folder_sent *sen
     sent->checkout = copied ? p->dir : "";
 }
 
+/* The checkout may have fetched data that others lack. A folder for data stays one. */
+void checkout_settle(const struct project *p, struct folder_sent *sent)
+{
+    if (sent->content[0] != '\0')
+        checkout_note(p, true, sent);
+    sent->digest = checkout_digest(&p->ctl->arena, path_of(p, sent));
+}
+
 /* That release did not record whether it copied the path from a host. */
 void checkout_adopt(const struct project *p, struct folder_sent *sent)
 {
@@ -173,10 +182,13 @@ void checkout_warn(const struct project *p, const struct objects *services)
 
         for (size_t i = 0; i < services->count; i++)
             mounted |= compose_mounts_volume(services->items[i]->service->spec, s->volume);
+        const struct stored it = { s->key, path_of(p, s), (char *)s->volume, .there = NULL };
+
         if (mounted && checkout_differs(p, s))
-            (void)fprintf(p->ctl->err,
-                          "Warning: this checkout's %s is not what was sent, and the cluster keeps "
-                          "its own data; run 'ctl compose up -d'\n",
-                          s->key);
+            (void)fprintf(
+                p->ctl->err,
+                "Warning: this checkout's %s is not what was sent, and the cluster keeps "
+                "its own data; run 'ctl compose up -d%s'\n",
+                s->key, stored_file_edits(&(struct storage){ .p = p, .services = services }, &it));
     }
 }

@@ -9,6 +9,8 @@ uint64_t checkout_bytes(const char *path);
 /* Notes the local content in a record's entry, before the volume is filled. `copied` says that a
  * host's path fills it. */
 void checkout_note(const struct project *p, bool copied, struct folder_sent *sent);
+/* Notes that the path no longer differs, after its edited files were sent. */
+void checkout_settle(const struct project *p, struct folder_sent *sent);
 /* Completes an entry of release 0.5.0, whose path must not differ. */
 void checkout_adopt(const struct project *p, struct folder_sent *sent);
 /* Tells whether the path has content that was not sent. */

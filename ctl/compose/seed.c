@@ -16,12 +16,12 @@
 #include "ctl/compose/checkout.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/edit_order.h"
+#include "ctl/compose/send_notes.h"
+#include "ctl/compose/stored_file.h"
 #include "ctl/compose/volumes.h"
 #include "ctl/compose/wait.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/volume_archive.h"
-#include "ctl/parse/shell_quote.h"
-#include "ctl/show/heading.h"
 #include "ctl/stack/mirrors.h"
 
 enum { LOOK_MS = 5000 };
@@ -429,66 +429,6 @@ static int fill(const struct storage *st, const struct stored *it, const char *n
     return context_send(ctl_context(c), METHOD(VOLUME_RESTORE), &m.base, NULL, e);
 }
 
-static const char *send_options(struct arena *a, const struct stored *it)
-{
-    const char *options = arena_printf(a, " --send %s", shell_quote(a, it->key));
-
-    for (size_t i = 0; i < it->written_parts.count; i++)
-        options =
-            arena_printf(a, "%s --send %s", options, shell_quote(a, it->written_parts.items[i]));
-    return options;
-}
-
-/* `node_id` is NULL if the volume was not filled now. */
-static void tell(const struct seeding *s, const struct stored *it, const char *node_id)
-{
-    struct ctl *c = s->storage->p->ctl;
-    const char *host = node_id != NULL     ? objects_node_name(s->storage->nodes, node_id)
-                       : it->there != NULL ? it->there->holder->hostname
-                                           : NULL;
-    /* The advice must not overwrite the checkout. */
-    const char *to = strcmp(it->mounted_key, ".") == 0 ? "./fetched" : it->mounted_key;
-    const char *how = s->one_off
-                          ? arena_printf(&c->arena, "ctl backup export %s FILE.tar", it->volume)
-                          : arena_printf(&c->arena, "ctl compose cp %s:%s%s %s",
-                                         compose_name(it->user), shell_quote(&c->arena, it->target),
-                                         it->mounts_file ? "" : "/.", shell_quote(&c->arena, to));
-
-    (void)fprintf(heading_routine(c), "%s %s in the volume %s%s%s; '%s' %s\n", it->key,
-                  host != NULL || needs_filling(it) ? "is" : "starts empty", it->volume,
-                  host != NULL ? " on " : "", host != NULL ? host : "", how,
-                  c->out_terminal != NULL ? "copies it to this machine" : "fetches it");
-    if (it->tie != NULL)
-        return;
-    if (it->there != NULL && node_id != NULL)
-        (void)fprintf(c->err, "Its former data stays on %s until 'ctl volume prune'%s\n", host,
-                      it->edited ? ", or for five edits" : "");
-    if (it->unsent == NULL)
-        return;
-    if (it->passing) {
-        (void)fprintf(c->err,
-                      "Warning: the edit of %s was not sent, because %s; run 'ctl compose up -d' "
-                      "again later\n",
-                      it->key, it->unsent);
-        return;
-    }
-    (void)fprintf(
-        c->err,
-        "Warning: this checkout's %s is not what %s, and the cluster keeps its own "
-        "data, because %s; 'up%s' replaces that, and so removes what "
-        "containers wrote there\n",
-        it->key,
-        checkout_differs(s->storage->p, folder_record_find_sent(&s->storage->record, it->key))
-            ? "was sent"
-            : "its containers have",
-        it->unsent, send_options(&c->arena, it));
-    if (it->could_travel)
-        (void)fprintf(c->err,
-                      "To have it sent at every 'up', delete its data with 'ctl compose down' and "
-                      "'ctl volume rm %s'\n",
-                      it->volume);
-}
-
 /* Says where the data is of a mount that the file no longer has. A command's mounts are not
  * recorded, because its options may have changed them. */
 static void record_uses(const struct seeding *s, struct folder_sent *sent)
@@ -566,8 +506,26 @@ static int send_one(const struct seeding *s, struct stored *it, const Skep__Plan
         sent->checkout = it->edited ? sent->checkout : next.checkout;
     }
     if (it->target != NULL) /* `restart` plans no mounts */
-        tell(s, it, needs_filling(it) ? node_id : NULL);
+        send_tell(s, it, needs_filling(it) ? node_id : NULL);
     return caught != 0 ? err_set(e, ERR_CANCELED, "interrupted") : 0;
+}
+
+/* Its services stop first, because many write their settings when they end. */
+static int send_files(const struct seeding *s, struct stored *it, struct objects *stopped,
+                      struct err *e)
+{
+    struct storage *st = s->storage;
+    struct folder_sent *sent = folder_record_add_sent(&st->record, it->key);
+    int rc = stored_file_send(st, it, true, e);
+
+    hold_signals();
+    if (rc < 0 || (rc = stop_users(s, it, stopped, e)) < 0 ||
+        (rc = stored_file_send(st, it, false, e)) < 0)
+        return rc;
+    it->replaced = true;
+    if (stored_file_edits(st, it)[0] == '\0')
+        checkout_settle(st->p, sent);
+    return 0;
 }
 
 /* Tells whether a restore or a failover may have undone the last edit. */
@@ -583,7 +541,9 @@ static int seed_one(const struct seeding *s, struct stored *it, const Skep__Plan
     struct storage *st = s->storage;
     struct ctl *c = st->p->ctl;
 
-    if (it->there != NULL && !needs_filling(it)) {
+    if (it->files.count > 0 && !client_is_dry(c->client))
+        return send_files(s, it, stopped, e);
+    if (it->there != NULL && !needs_filling(it) && it->files.count == 0) {
         struct folder_sent *known = folder_record_add_sent(&st->record, it->key);
 
         if (checkout_differs(st->p, known) || may_have_gone_back(st, it, known))
@@ -594,9 +554,10 @@ static int seed_one(const struct seeding *s, struct stored *it, const Skep__Plan
     }
     if (it->edited || (it->sends && it->there != NULL && it->tie == NULL))
         edit_order(s, it);
-    if (needs_filling(it) && client_is_dry(c->client)) {
-        (void)fprintf(c->err, "%s would be copied into the volume %s%s\n", it->key, it->volume,
-                      it->there != NULL ? ", which restarts its services" : "");
+    if ((needs_filling(it) || it->files.count > 0) && client_is_dry(c->client)) {
+        (void)fprintf(c->err, "%s would be copied into the volume %s%s\n",
+                      it->files.count > 0 ? strings_join(&c->arena, &it->files, ", ") : it->key,
+                      it->volume, it->there != NULL ? ", which restarts its services" : "");
         for (size_t i = 0; it->there != NULL && i < st->services->count; i++) {
             const Skep__Service *user = st->services->items[i]->service;
 
@@ -641,7 +602,11 @@ static int send_late(const struct seeding *s, const Skep__ServiceSpec *next,
 
 int seed_late(const struct seeding *s, const Skep__ServiceSpec *next, struct err *e)
 {
-    return send_late(s, next, &(struct objects){ 0 }, e);
+    int rc = send_late(s, next, &(struct objects){ 0 }, e);
+
+    for (size_t i = 0; next == NULL && i < s->storage->count; i++)
+        send_tell_way_back(s->storage->p->ctl, s->storage->items[i]);
+    return rc;
 }
 
 bool seed_replaced(const struct storage *st, const Skep__ServiceSpec *spec)
@@ -725,9 +690,13 @@ int seed_volumes(const struct seeding *s, struct err *e)
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < st->count; i++) {
-        rc = check_users(s, st->items[i], e);
-        needs_node |=
-            needs_filling(st->items[i]) && st->items[i]->there == NULL && st->items[i]->tie == NULL;
+        struct stored *it = st->items[i];
+
+        rc = check_users(s, it, e);
+        if (rc == 0 && s->deployment->protects && it->there != NULL &&
+            (it->sends || it->files.count > 0))
+            rc = send_confirm(st, it, ask_digest(st, it), e);
+        needs_node |= needs_filling(it) && it->there == NULL && it->tie == NULL;
     }
     if (rc == 0 && needs_node && !client_is_dry(st->p->ctl->client))
         plan = deployment_foresee(s->deployment, s->deploy, s->ctx);

@@ -538,18 +538,22 @@ static int check_sent(const struct storage *st, const char *value, const struct 
                       struct err *e)
 {
     const char *key = bind_path_key(st->p, parse_absolute_path(arena_of(st), st->p->dir, value));
-    const struct stored *s = key != NULL ? holder_of(st, key) : NULL;
+    struct stored *s = key != NULL ? holder_of(st, key) : NULL;
 
     if (s == NULL || s->user == NULL || s->tie != NULL)
         return err_set(e, ERR_INVALID,
                        "--send %.80s: none of these services has this path in a volume; 'ctl "
                        "compose up' names the paths that are",
                        value);
-    if (!s->sends)
+    if (!s->sends && type_of(parse_absolute_path(arena_of(st), st->p->dir, value)) != S_IFREG)
         return err_set(e, ERR_INVALID,
-                       "%.50s is a part of %.50s; send all of that, or copy the part with 'ctl "
-                       "compose cp'",
+                       "%.50s is a part of %.50s; send all of that or a single file, or copy the "
+                       "part with 'ctl compose cp'",
                        key, s->key);
+    if (!s->sends && s->there != NULL)
+        strings_add_once(arena_of(st), &s->files, key);
+    if (!s->sends)
+        return 0;
     if (s->there != NULL && type_of(s->source) == 0)
         return err_set(e, ERR_NOT_FOUND, "--send: %.100s does not exist in this checkout", key);
     return check_inner_data(st, s, paths, e);

@@ -22,6 +22,7 @@ struct stored {
     bool late;                        /* the edit waits for the dependencies of its services */
     bool replaced;                    /* this command has replaced the volume's data */
     struct strings written_parts;     /* the inner paths that --send must name too */
+    struct strings files;             /* those in it that --send names, unless it `sends` */
     const Skep__Volume *there;        /* NULL: the cluster has no volume of this name yet */
     const struct folder_tie *tie;     /* not NULL: --store copies it from this tie's host */
     const Skep__ServiceSpec *user;    /* one of the plan that mounts it; NULL: there is none */

@@ -43,8 +43,8 @@ refuses "a read-only one stays so" 'Read-only' inside web 'touch /www/x'
 same "a service cannot read the rest of the folder" "/www/page" "$(inside web 'find / -path /proc -prune -o -name key -print -o -name page -print 2>/dev/null; true')"
 says_not "an unchanged up sends and changes nothing" 'Sending|Updating|not what was sent' compose 'up -d 2>&1'
 
-laptop "sed -i 's/# //' compose.yaml; echo local >data/public/page"
-says "a changed folder is named with the option that sends it" "'up --send ./data --send ./data/new/logs' replaces" compose 'up -d 2>&1'
+laptop "sed -i 's/# //' compose.yaml; echo local >data/public/page; touch -d 2020-01-01 data/public/page"
+says "a folder with a file that is older than a container's is named with the option that sends it" "'up --send ./data --send ./data/new/logs' replaces" compose 'up -d 2>&1'
 same "the data stays, and a file that was added later is there" "edited one" "$(inside app 'cat /data/public/page /etc/settings; echo two >/etc/settings' | xargs)"
 says "restart keeps a file that a container has changed" "settings is not what was sent.*compose up" compose 'ps >/dev/null && echo edit >settings &&' \
     "ctl --identity /run/admin --host $manager compose restart app 2>&1"

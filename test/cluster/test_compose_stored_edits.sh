@@ -1,7 +1,7 @@
 #!/bin/bash
 # An edit of a stored file or folder reaches its container, but never replaces what a container wrote.
 # lab: -m 1 -w 0
-# seconds: 170
+# seconds: 220
 # shellcheck disable=SC2317 # the statements call the functions
 . "$(dirname "$0")/lib/test.sh"
 manager=$(host_address m1)
@@ -115,4 +115,49 @@ lab resume m1 dockerd
 eventually 30 "neither has stopped the service" compose exec -T web grep v3 /src/code
 laptop 'echo v3 >src/code; sed -i "s/^    image: busybox/    image: absent/" compose.yaml'
 refuses "a rejected task's data can be moved" 'ctl volume move site_folder' compose up -d
+
+# ---- one file beside a database ----
+
+check "that project goes" compose down
+laptop 'cat >compose.yaml; mkdir gitea' <<'YAML'
+x-skep: {protect: true}
+services:
+  web:
+    image: busybox
+    pull_policy: never
+    init: true
+    restart: always
+    command: sh -c '! grep broken /data/conf/äpp.ini && exec sleep 999'
+    volumes: [./gitea:/data]
+YAML
+answer() { laptop "echo $1 | script -qec 'ctl --identity /run/ci --host $manager compose $2' /dev/null"; }
+edit() { laptop "sleep 1; echo $1 >gitea/conf/äpp.ini"; } # files have whole seconds
+inside() { compose exec -T web sh -c "'$1'"; }
+check "a protected project" compose up -d
+inside 'cd /data; mkdir conf; echo first >conf/äpp.ini; chown 1000:1001 conf/*; chmod 640 conf/*; echo 1 >rows'
+check "its folder is fetched" compose cp web:/data/. ./gitea
+inside 'echo 2 >>/data/rows'
+says_not "what was only fetched is not advised" 'send ./gitea/' compose up -d
+edit second
+advice="ctl compose up -d --send [^ ]*gitea/conf/[^ ]*pp.ini'+( sends|$)"
+says "up advises the edited file alone" "$advice" compose up -d
+says "and so does restart" "$advice" compose restart
+says "a dry run names it" 'äpp.ini would be copied' compose up -d --dry-run --send gitea/conf/äpp.ini
+says "a script is warned, and goes on" 'Warning: site is protected: this replaces ./gitea/conf/äpp.ini' compose up -d --send ./gitea/conf/äpp.ini
+same "only its content has changed" "second 1 2 1000:1001:640" "$(inside 'cd /data; cat conf/* rows; stat -c %u:%g:%a conf/*' | xargs)"
+says_not "the advice has ended" Warning compose up -d
+edit broken
+compose up -d --wait-timeout 5 --send ./gitea/conf/äpp.ini >/dev/null
+eventually 30 "the service crashes on that file" eval 'ctl service ps site_web | grep Failed'
+edit third
+check "the same command repairs it" compose up -d --send ./gitea/conf/äpp.ini
+same "with all rows" "third 1 2" "$(seen /data/conf/äpp.ini /data/rows)"
+laptop 'echo >gitea/new'
+refuses "a new file is left to cp" "new was not sent: .*ctl compose cp" compose up -d --send ./gitea/new
+refuses "a terminal is asked before the folder is replaced" 'replaces ./gitea, .*volume failover' answer n 'up -d --send ./gitea'
+same "which keeps the rows" "1 2" "$(seen /data/rows)"
+back=$(answer y 'up -d --send ./gitea' | grep -o "volume failover site_[^']*")
+same "a yes replaces them" 1 "$(seen /data/rows)"
+check "the way back is named" lab exec m1 sh -c "ctl $back"
+eventually 30 "and brings them back" compose exec -T web grep 2 /data/rows
 finish
