@@ -139,6 +139,12 @@ def says_it_survives(what_if):
             and any(entrance['Outcome'] in ('move', 'stay') for entrance in what_if['Entrances']))
 
 
+def allows_second_writer(result):
+    """Judges a plain `up` of a protected project whose database has another name, and gets no yes."""
+    if result.status == 0 or '--remove-orphans' not in result.text:
+        return f'"{result}" should refuse a second writer and name the safe way, but ends with: {result.last_line}'
+
+
 def differs_from_plan(plan, before, after):
     """Compares a dry run with the running tasks before and after the real one, which map IDs to names."""
     planned = {task['OldTask'] for service in plan['Services'] for task in service['Tasks']

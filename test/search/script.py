@@ -9,9 +9,9 @@ ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
 ACTION = re.compile(
-    r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)|edit|up|scale [23]|rollback|'
+    r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
-    r'prune|backup|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
+    r'rollback|prune|backup|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
 
 
@@ -67,6 +67,8 @@ def check(script, apps, faults):
             among(words[0], faults, 'fault')
         if kind == 'migrate' and 'migrations' not in app:
             raise ValueError(f'{script.application} cannot migrate, because its app.toml has no migrations')
+        if kind == 'edit-stored' and 'stored' not in app:
+            raise ValueError(f'the app.toml of {script.application} names no stored file')
         for word in words if kind == 'release' else []:
             among(word, app['defects'] + [word] * ('=' in word), f'defect of {script.application}')
 
@@ -120,6 +122,7 @@ class Drawing:
                 (3, self.one_of('older', 1, 3, '1 --build', '3 --build')),
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'),
+                (4 * ('stored' in self.app), 'edit-stored'),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 
     def step(self):

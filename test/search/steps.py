@@ -133,6 +133,22 @@ class Steps:
         self.main.commit(setting=next(self.numbers))
         self.deploy(self.main)
 
+    def do_edit_stored(self):
+        """Edits a file beside the data of a stored folder, and sends it as `up` advises."""
+        local, inside = self.app['stored'].split(':')
+        (self.main.folder / local).write_text(text := f'edit-{next(self.numbers)}\n')
+        self.main.commit()
+        advice = [words for words in judge.printed_commands(self.deploy(self.main).text) if '--send' in words]
+        self.scene.is_safe = False
+        if not advice:
+            return self.fail('advice', f'"up" names no command for the edit of {local}')
+        self.fail('advice', judge.refused(self.ctl(*advice[0], answer='y')))
+        if self.ctl('compose', 'exec', '-T', self.app['server'], 'cat', inside).text.strip() != text.strip():
+            self.fail('code', f'the edit of {local} has not arrived')
+        if '--send' in self.deploy(self.main).text:
+            self.fail('advice', f'"up" still advises to send {local}')
+        self.scene.is_safe = False
+
     def do_up(self):
         self.deploy(self.main)
 
@@ -170,6 +186,8 @@ class Steps:
         former, files, saved = self.deployed, checkout.files, self.visitors.acknowledged()
         given, tasks = self.scene.given, self.running_tasks()
         result = self.deploy(checkout, *options, seconds=180 * self.lab.patience)
+        if self.is_protected and files.database != former.database and files.volume == former.volume:
+            self.fail('promises', judge.allows_second_writer(result))
         if (files.database, files.volume) == (former.database, former.volume):
             return False
         self.scene.is_safe, self.scene.is_team_at_fault = False, True
