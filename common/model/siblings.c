@@ -38,6 +38,26 @@ static bool share_storage(const Skep__ContainerSpec *a, const Skep__ContainerSpe
     return false;
 }
 
+static bool writes_at(const Skep__ContainerSpec *c, const char *target)
+{
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        if (is_storage(c->mounts[i]) && !c->mounts[i]->read_only &&
+            strcmp(c->mounts[i]->target, target) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A copy keeps its data where its source does; a helper that writes dumps does not. */
+static bool keep_like_data(const Skep__ContainerSpec *x, const Skep__ContainerSpec *y)
+{
+    bool found = false;
+
+    for (size_t i = 0; i < x->n_mounts && !found; i++)
+        found = writes_at(x, x->mounts[i]->target) && writes_at(y, x->mounts[i]->target);
+    return found;
+}
+
 bool siblings_is_numbered(const Skep__ServiceSpec *spec)
 {
     return strpbrk(compose_label(spec, PROJECT_LABEL_SERVICE), DIGITS) != NULL;
@@ -76,6 +96,38 @@ static bool settings_have(const Skep__ContainerSpec *c, const char *word)
     return found;
 }
 
+/* Finds the name as the host in "db", "db:5432", "host=db" or "pg://me@db/shop", and not in a path,
+ * a scheme or a longer name. */
+static bool has_host(const char *value, const char *name)
+{
+    for (const char *at = value; name[0] != '\0' && (at = strstr(at, name)) != NULL; at++) {
+        const char *end = at + strlen(name);
+        bool begins = at == value || strchr("=@, ", at[-1]) != NULL ||
+                      (at - value >= 2 && at[-1] == '/' && at[-2] == '/');
+
+        if (begins && (*end == ':' ? isdigit((unsigned char)end[1]) : strchr("/, ", *end) != NULL))
+            return true;
+    }
+    return false;
+}
+
+/* Tells whether a variable of a has b as a host. One that b has too says nothing of their relation:
+ * POSTGRES_USER may equal a service's name. */
+static bool points_to(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    const Skep__ContainerSpec *x = a->task->container, *y = b->task->container;
+    bool found = false;
+
+    for (size_t i = 0; i < x->n_env && !found; i++) {
+        size_t size = strcspn(x->env[i], "=");
+
+        found = has_host(x->env[i] + size, compose_label(b, PROJECT_LABEL_SERVICE));
+        for (size_t k = 0; k < y->n_env && found; k++)
+            found = strncmp(x->env[i], y->env[k], size + 1) != 0;
+    }
+    return found;
+}
+
 /* Tells whether a's name or settings make it a member of a cluster with b. */
 static bool joins(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
@@ -107,7 +159,7 @@ static bool joins(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     for (const char *const *link = links; *link != NULL && !found; link++)
         found = settings_have(c, *link) &&
                 (settings_have(c, other) || settings_have(b->task->container, *link));
-    return found;
+    return found || (keep_like_data(c, b->task->container) && points_to(a, b));
 }
 
 enum kinship siblings_kinship(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)

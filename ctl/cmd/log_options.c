@@ -31,7 +31,8 @@ int log_options_read_range(struct ctl *c, Skep__KeptLogSelector *kept,
 {
     int rc = log_options_read(c, request, e);
 
-    if (flags_string(c->flags, "since")[0] != '\0' || flags_string(c->flags, "until")[0] != '\0')
+    if (!flags_bool(c->flags, "no-removed") &&
+        (flags_string(c->flags, "since")[0] != '\0' || flags_string(c->flags, "until")[0] != '\0'))
         request->kept = kept;
     return rc < 0 ? rc : compose_read_time(c, "until", &request->until, e);
 }

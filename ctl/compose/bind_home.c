@@ -7,6 +7,7 @@
 
 #include "common/folder.h"
 #include "common/model/node.h"
+#include "ctl/compose/checkout.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/volumes.h"
 #include "ctl/stack/mirrors.h"
@@ -173,13 +174,14 @@ static bool has_more(const struct placer *pl, const char *former, const char *ow
     return false;
 }
 
-/* Tells whether this checkout takes the place of a former one on the same host. If each has files
- * that the other lacks, either choice could be wrong: it would run old code, or start without data.
- */
+/* Tells whether this checkout takes the place of a former one on the same host. If it lacks the
+ * former's data and has other files than that, either choice could be wrong: it would run old code,
+ * or start without data. */
 static int check_own_folders(const struct placer *pl, size_t service, const struct folder_tie *tie,
                              bool *ret_own, struct err *e)
 {
-    const struct bind_path *filled = NULL, *lacking = NULL;
+    const struct bind_path *lacking = NULL;
+    struct bind_paths filled = { 0 };
 
     for (size_t i = 0; i < pl->paths.count; i++) {
         const struct bind_path *b = pl->paths.items[i];
@@ -190,13 +192,18 @@ static int check_own_folders(const struct placer *pl, size_t service, const stru
         if (!bind_path_has_content(b->real))
             lacking = has_more(pl, former, b->real) ? b : lacking;
         else if (b->key != NULL || access(former, F_OK) == 0)
-            filled = b;
+            LIST_ADD(&pl->c->arena, filled.count, filled.items, pl->paths.items[i]);
     }
-    if (filled != NULL && lacking != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "%.30s has files here, but %.30s only in the former checkout; copy those "
-                       "here, or add any visible file to do without them, or run 'up' in %s",
-                       filled->shown, lacking->shown, tie->dir);
+    for (size_t i = 0; lacking != NULL && i < filled.count; i++) {
+        const struct bind_path *b = filled.items[i];
+
+        if (!checkout_paths_equal(b->real, bind_path_rebase(pl->p, b->bind->source, tie->dir)))
+            return err_set(
+                e, ERR_PRECONDITION,
+                "%.30s has files here, but %.30s only in the former checkout; copy those "
+                "here, or add any visible file to do without them, or run 'up' in %s",
+                b->shown, lacking->shown, tie->dir);
+    }
     *ret_own = lacking == NULL;
     return 0;
 }

@@ -16,12 +16,12 @@
 #include "ctl/compose/stored_file.h"
 #include "ctl/compose/volumes.h"
 
-enum { NAME_CHARS = 8, COMPARED_BYTES_MAX = 256 << 10 };
+enum { NAME_CHARS = 8, COMPARED_BYTES_MAX = 256 << 10, CLONED_BYTES_MAX = 32 << 20 };
 
-static uint64_t hash_entry(const FTSENT *f, size_t root_chars)
+static uint64_t hash_entry(const FTSENT *f, size_t root_chars, size_t bytes_max)
 {
     uint64_t hash = hash_str(f->fts_path + root_chars, 0);
-    CLEANUP_BUF struct buf content = BUF_INIT(COMPARED_BYTES_MAX);
+    CLEANUP_BUF struct buf content = BUF_INIT(bytes_max);
     char target[PATH_MAX] = "";
 
     if (f->fts_info == FTS_SL && readlink(f->fts_accpath, target, sizeof(target) - 1) > 0)
@@ -29,24 +29,35 @@ static uint64_t hash_entry(const FTSENT *f, size_t root_chars)
     if (f->fts_info != FTS_F)
         return hash;
     hash = hash_u64((uint64_t)f->fts_statp->st_size, hash + (f->fts_statp->st_mode & S_IXUSR));
-    if (f->fts_statp->st_size < COMPARED_BYTES_MAX &&
+    if ((uint64_t)f->fts_statp->st_size < bytes_max &&
         buf_read_file(&content, f->fts_accpath, NULL) == 0)
         return hash_bytes(buf_str(&content), content.size, hash);
     return hash_u64((uint64_t)f->fts_statp->st_mtime, hash);
 }
 
-/* Equal checkouts have equal digests, but for large files, which every `up` would have to read. */
-static const char *checkout_digest(struct arena *a, const char *path)
+/* A file from bytes_max on counts by its size and time. */
+static uint64_t hash_tree(const char *path, size_t bytes_max)
 {
     char *const roots[] = { (char *)path, NULL };
     FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
     uint64_t sum = 0; /* so the order of the entries does not matter */
 
     for (const FTSENT *f; walk != NULL && (f = fts_read(walk)) != NULL;)
-        sum += f->fts_info != FTS_DP ? hash_entry(f, strlen(path)) : 0;
+        sum += f->fts_info != FTS_DP ? hash_entry(f, strlen(path), bytes_max) : 0;
     if (walk != NULL)
         (void)fts_close(walk);
-    return arena_printf(a, "%016" PRIx64, sum);
+    return sum;
+}
+
+/* Equal checkouts have equal digests, but for large files, which every `up` would have to read. */
+static const char *checkout_digest(struct arena *a, const char *path)
+{
+    return arena_printf(a, "%016" PRIx64, hash_tree(path, COMPARED_BYTES_MAX));
+}
+
+bool checkout_paths_equal(const char *a, const char *b)
+{
+    return hash_tree(a, CLONED_BYTES_MAX) == hash_tree(b, CLONED_BYTES_MAX);
 }
 
 uint64_t checkout_bytes(const char *path)

@@ -6,6 +6,8 @@
 
 /* Returns at most the room that the readable files below the path take. */
 uint64_t checkout_bytes(const char *path);
+/* Tells whether two folders or files of this host have the same content. It reads both. */
+bool checkout_paths_equal(const char *a, const char *b);
 /* Notes the local content in a record's entry, before the volume is filled. `copied` says that a
  * host's path fills it. */
 void checkout_note(const struct project *p, bool copied, struct folder_sent *sent);

@@ -317,6 +317,10 @@ static void place_socket(struct ctl *c, const struct binds_cluster *cluster,
 static void tell_of_virtual_address(struct ctl *c, const Skep__ServiceSpec *spec,
                                     const Skep__Service *there)
 {
+    const char *key = there != NULL && c->err_terminal != NULL
+                          ? ". To avoid that, give them depends_on before you scale up"
+                          : "";
+
     if (service_has_several_replicas(spec) &&
         (there == NULL || !service_has_several_replicas(there->spec)) &&
         spec->task->n_networks > 0 && spec->task->networks[0]->n_aliases > 0 &&
@@ -324,12 +328,13 @@ static void tell_of_virtual_address(struct ctl *c, const Skep__ServiceSpec *spec
         (void)fprintf(
             heading_note(c),
             "The name %s gives one virtual address for all replicas; tasks.%s gives the "
-            "address of each%s\n",
+            "address of each%s%s\n",
             compose_name(spec), compose_name(spec),
             there != NULL
                 ? ". Restart clients without depends_on that resolve the name only once, such as "
                   "nginx, or they may stay with the first replica"
-                : "");
+                : "",
+            key);
 }
 
 static int place_service(const struct project *p, const struct binds_cluster *cluster,

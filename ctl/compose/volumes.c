@@ -207,8 +207,10 @@ static const char *former_user(struct ctl *c, const struct deployed *d,
     }
     if (user == NULL)
         return NULL;
-    return arena_printf(&c->arena, "it has the data of %s; 'ctl volume rm %s@%s' would delete that",
-                        user, name, v->holder->hostname);
+    return arena_printf(
+        &c->arena, "it has the data of %s; 'ctl volume rm %s@%s' would delete that%s", user, name,
+        v->holder->hostname,
+        c->err_terminal != NULL ? ". With --shared-volumes, 'down -v' does not keep it" : "");
 }
 
 /* Ends the project's claims, so that the `down -v` of the last user deletes the volume. */
@@ -247,6 +249,7 @@ int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_an
     struct strings names = only_anonymous ? (struct strings){ 0 } : own_volumes(c, d);
     struct objects all = { 0 }, services = { 0 };
     struct err e = { 0 };
+    bool also_shared = !only_anonymous && flags_bool(c->flags, "shared-volumes");
     int status = 0;
 
     for (size_t i = 0; i < d->selected.count; i++) {
@@ -273,7 +276,7 @@ int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_an
         const char *name = v->spec->annotations->name, *host = v->holder->hostname;
         bool own = is_own(d, &names, v) && !volume_is_deleted(v);
         const Skep__Service *user = own ? other_user(d, &services, v) : NULL;
-        const char *why = own ? former_user(c, d, &services, v) : NULL;
+        const char *why = own && !also_shared ? former_user(c, d, &services, v) : NULL;
 
         if (user != NULL) {
             (void)fprintf(c->err, "Keeping volume %s on %s: %s uses it\n", name, host,

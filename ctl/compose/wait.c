@@ -24,6 +24,7 @@ enum {
     LOOK_MS = 250,
     SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
+    CHECK_MS = 5000,      /* of waiting for a health check, before a person is told why */
     LAST_LINES = 20,
     REASON_BYTES = 400,
 };
@@ -42,13 +43,14 @@ enum phase {
 struct watched {
     const Skep__Service *deployed;
     bool must_complete, must_be_healthy, edited;
-    bool told_of_volume;
+    bool told_of_volume, told_of_check;
     bool held; /* see goal.h */
     enum phase phase;
     const Skep__Task *task; /* its status explains the phase; may be NULL */
     struct verdict verdict; /* this, `task` and `now` are valid during one look */
     const Skep__Service *now;
     uint64_t running_ms; /* since when it runs; 0: it does not */
+    uint64_t checked_ms; /* since when it awaits a health check; 0: it does not */
     char said[REASON_BYTES];
 };
 
@@ -304,6 +306,33 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
     memcpy(x->said, line, sizeof(line));
 }
 
+/* A long interval looks like a start that hangs. */
+static void tell_of_check(struct waiter *w, struct watched *x, uint64_t now_ms)
+{
+    const Skep__Task *t = x->task;
+    char text[TEXT_SHORT_MAX];
+    bool awaits = x->phase == PHASE_STARTING && t != NULL && task_started(t) && !t->was_healthy &&
+                  (task_state(t) == SKEP__TASK_STATE__TASK_STARTING || task_is_provisional(t)) &&
+                  task_has_health_check(t, x->now->spec);
+
+    if (!awaits || x->checked_ms == 0)
+        x->checked_ms = awaits ? now_ms : 0;
+    if (!awaits || x->told_of_check || now_ms - x->checked_ms < CHECK_MS ||
+        w->c->err_terminal == NULL)
+        return;
+    const Skep__HealthConfig *check = x->now->spec->task->container->healthcheck;
+    int64_t interval_ms =
+        check != NULL && check->start_interval > 0 ? 0 : hurry_interval_ms(w->c, check, t);
+
+    x->told_of_check = true;
+    if (interval_ms > 2 * CHECK_MS)
+        (void)fprintf(w->c->err,
+                      "%s waits for its regular health check, which runs every %s; start_interval "
+                      "in its healthcheck ends that wait sooner\n",
+                      compose_name(x->now->spec),
+                      text_format_duration(text, interval_ms * TEXT_NS_PER_MS));
+}
+
 /* No other host is tried for a task that its data's host has rejected. */
 static void tell_of_data(struct ctl *c, const struct watched *x)
 {
@@ -453,6 +482,7 @@ static int decide_start(struct waiter *w, bool overdue, struct err *e)
         bool settled = is_settled(w, x, now_ms, overdue);
 
         tell(w, x, settled);
+        tell_of_check(w, x, now_ms);
         if (x->phase == PHASE_FAILED && !settled && !awaits_decision(w, x))
             return fail(w, x, OUTCOME_FAILED, e);
         starting |= x->phase == PHASE_STARTING && x->task != NULL &&

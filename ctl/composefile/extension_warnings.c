@@ -2,6 +2,7 @@
  * because Docker and earlier releases accept any extension. */
 #include <ctype.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/alike.h"
 #include "common/model/cron_text.h"
@@ -121,12 +122,18 @@ static void check_protect(struct compose *c, const struct member *m)
                      "x-skep.protect: a deployment will refuse this value; write true or false");
 }
 
-static bool is_like_mirror(const char *key)
+static bool is_like(const char *key, const char *setting)
 {
     struct alike alike = { .typed = key, .size = strlen(key) };
 
-    alike_try(&alike, "mirror");
-    return alike.best != NULL || strcmp(key, "volume_mirror") == 0;
+    alike_try(&alike, setting);
+    return alike.best != NULL ||
+           (strncasecmp(key, setting, strlen(setting)) == 0 && strpbrk(key, "-._") == NULL);
+}
+
+static bool is_like_mirror(const char *key)
+{
+    return is_like(key, "mirror") || strcmp(key, "volume_mirror") == 0;
 }
 
 /* Returns false if the member at the top of a file has nothing to do with its two settings. */
@@ -137,7 +144,7 @@ static bool check_top(struct compose *c, const struct member *m)
 
     for (size_t i = 0; m->value->kind == VALUE_MAP && i < m->value->count; i++)
         meant |= is_like_mirror(m->value->members[i].key) ||
-                 strcmp(m->value->members[i].key, "protect") == 0;
+                 is_like(m->value->members[i].key, "protect");
     for (size_t i = 0; meant && i < m->value->count; i++) {
         const struct member *setting = &m->value->members[i];
 
@@ -153,16 +160,23 @@ static bool check_top(struct compose *c, const struct member *m)
     return meant;
 }
 
-/* Returns the setting in a key such as x-skep-mirror, or NULL. A mapping is a fragment for anchors.
- */
-static const char *joined_setting(const struct member *m)
+/* Returns the setting in a key such as x-skep-mirror, or NULL. A mapping is a fragment for anchors,
+ * and so may be any value where x-skep is not read. Settings that guard data count there too. */
+static const char *joined_setting(const struct member *m, bool is_read)
 {
     size_t size = strlen("x-skep");
-    bool joined = strncmp(m->key, "x-skep", size) == 0 && strspn(m->key + size, "-._") == 1 &&
-                  m->value->kind != VALUE_MAP;
 
-    return joined && schema_find(extension_keys(), m->key + size + 1) != NULL ? m->key + size + 1
-                                                                              : NULL;
+    if (strncasecmp(m->key, "x-skep", size) != 0 || strspn(m->key + size, "-._:/ ") != 1 ||
+        m->value->kind == VALUE_MAP)
+        return NULL;
+    const char *rest = m->key + size + 1;
+
+    if (is_read && schema_find(extension_keys(), rest) != NULL)
+        return rest;
+    return is_like(rest, "protect")    ? "protect"
+           : is_like_mirror(rest)      ? "mirror"
+           : strcmp(rest, "sync") == 0 ? rest
+                                       : NULL;
 }
 
 void extension_warn(struct compose *c, const struct key *parent, const struct member *m,
@@ -171,6 +185,7 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
     bool is_read = parent->shape == SHAPE_NAMED &&
                    (strcmp(parent->name, "services") == 0 || strcmp(parent->name, "volumes") == 0);
     const char *here = arena_printf(c->arena, "%s%s%s", where, where[0] != '\0' ? "." : "", m->key);
+    const char *joined = joined_setting(m, is_read);
     bool exact = strcmp(m->key, "x-skep") == 0;
 
     if (where[0] == '\0' && is_misspelled(c->arena, m) && check_top(c, m))
@@ -184,9 +199,11 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
     }
     if (exact && is_read)
         check_settings(c, m->value, here);
-    else if (joined_setting(m) != NULL && (is_read || is_like_mirror(joined_setting(m))))
-        compose_warn(c, m, "%s has no effect; write \"x-skep: {%s: VALUE}\"",
-                     terminal_line(c->arena, here), joined_setting(m));
+    else if (joined != NULL)
+        compose_warn(c, m, "%s has no effect; write \"x-skep: {%s: VALUE}\"%s",
+                     terminal_line(c->arena, here), joined,
+                     where[0] != '\0' && strcmp(joined, "protect") == 0 ? " at the top of the file"
+                                                                        : "");
     else if (is_read && is_misspelled(c->arena, m))
         compose_warn(c, m, "%s has no effect; write x-skep", terminal_line(c->arena, here));
     else if (exact && where[0] == '\0')

@@ -1,6 +1,7 @@
 #include "ctl/show/heading.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "common/assert.h"
 #include "common/os.h"
@@ -41,8 +42,23 @@ bool heading_is_for_person(const struct ctl *c)
     return c->out_terminal != NULL && c->err_terminal != NULL && c->report.json == NULL;
 }
 
+bool streams_are_merged(const struct ctl *c)
+{
+    struct stat out, err;
+
+    return c->err_terminal == NULL && fstat(fileno(c->out), &out) == 0 &&
+           fstat(fileno(c->err), &err) == 0 && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
+}
+
+bool remarks_are_welcome(const struct ctl *c)
+{
+    return c->err_terminal != NULL || streams_are_merged(c);
+}
+
 void heading_begin(struct ctl *c, const char *kind, const char *name, bool folds)
 {
+    if (!remarks_are_welcome(c))
+        return;
     folds &= heading_is_for_person(c) && !client_is_dry(c->client);
     (void)fprintf(c->err, "%s %s on cluster %s%s", kind, name, cluster_name(c), folds ? "" : "\n");
     (void)fflush(c->err);

@@ -7,6 +7,11 @@
 
 /* Tells whether both streams go to a terminal, as text. */
 bool heading_is_for_person(const struct ctl *c);
+/* Tells whether a script gets both streams in one pipe or file, as after 2>&1. */
+bool streams_are_merged(const struct ctl *c);
+/* Tells whether c->err may get routine remarks. A script that keeps it apart from the output takes
+ * any line there for trouble, as cron does. */
+bool remarks_are_welcome(const struct ctl *c);
 /* kind is "Project" or "Stack". With `folds`, the caller must call heading_end(). */
 void heading_begin(struct ctl *c, const char *kind, const char *name, bool folds);
 /* Returns the stream for a line of c->out that an unchanged deployment prints too. While the

@@ -2,13 +2,13 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "common/hash.h"
 #include "common/id.h"
 #include "common/model/kept_logs.h"
 #include "ctl/client/log_details.h"
 #include "ctl/client/objects.h"
+#include "ctl/show/heading.h"
 #include "ctl/show/terminal.h"
 
 enum { SOURCES_MAX = 10000 }; /* tasks whose labels are remembered */
@@ -61,25 +61,17 @@ static void print_prefix(const struct log_lines *l, FILE *out, const struct sour
         (void)fprintf(out, "%s ", l->no_label ? log_details(&scratch, m) : m->details);
 }
 
-/* Tells whether a script gets remarks among the lines, as after 2>&1. */
-static bool streams_are_merged(const struct ctl *c)
-{
-    struct stat out, err;
-
-    return c->err_terminal == NULL && fstat(fileno(c->out), &out) == 0 &&
-           fstat(fileno(c->err), &err) == 0 && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
-}
-
 /* Says how far back the output reaches. `first` is NULL if it is empty. */
 static void print_start(struct log_lines *l, const Skep__LogMessage *first)
 {
     const Skep__LogsOpenRequest *q = &l->request;
-    const char *hint = q->kept == NULL ? "; --since adds removed containers" : "";
     int64_t oldest_ns = q->since != 0 ? q->since : q->until;
+    const char *hint = q->kept == NULL && oldest_ns == 0 ? "; --since adds removed containers" : "";
     char time[TEXT_TIME_MAX];
 
     l->has_begun = true;
     if (!l->sorted || q->tail == 0 || output_is_discarded(l->c->out) ||
+        !remarks_are_welcome(l->c) ||
         (streams_are_merged(l->c) && (q->kept == NULL || l->no_label || first == NULL)))
         return;
     if (q->kept != NULL && oldest_ns < l->c->now_ns - KEPT_AGE_NS_MAX)
@@ -90,6 +82,9 @@ static void print_start(struct log_lines *l, const Skep__LogMessage *first)
         (void)fprintf(l->c->err, "The lines shown begin at %.19sZ%s%s.\n",
                       text_format_time(time, first->timestamp),
                       q->tail > 0 ? "; --tail may leave out others" : "", hint);
+    if (first != NULL && first->origin != NULL && l->c->err_terminal != NULL)
+        (void)fprintf(l->c->err,
+                      "Some are of removed containers; --no-removed leaves those out.\n");
 }
 
 /* Returns " (w1)" for a warning about a node, or "". */

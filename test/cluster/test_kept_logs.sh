@@ -33,7 +33,7 @@ up bad m1 >/dev/null 2>&1
 eventually 60 "a bad one crashes on another host" crashed
 check "the correction" up third w1
 eventually 30 "without a time, the crashed containers are gone" shows 'first third' logs
-says "and a remark names --since" 'begin at 20.*--since' lab exec m1 sh -c 'ctl compose -p shop logs | wc -l'
+says "and a remark names --since" 'begin at 20.*--since' lab exec m1 script -qec 'ctl compose -p shop logs | wc -l' /dev/null </dev/null
 prints_nothing "but not to a cron job" lab exec m1 sh -c 'ctl compose -p shop logs 2>&1 >/dev/null'
 check "a time brings all versions in order" shows 'first bad third' logs --since 1h
 same "--tail counts the kept logs together" 'first bad third' "$(logs --since 1h --tail 1 | xargs)"

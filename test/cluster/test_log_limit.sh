@@ -47,6 +47,7 @@ before=$(id_of old)
 refuses "it cannot have a limit" 'feature level 7' ctl cluster update --log-limit 250MB
 check "its level rises" ctl cluster update --feature-level auto
 eventually 30 "it gets advice" advises '--log-limit 250MB'
+says_not "which cron would not mail" log-limit lab exec m1 sh -c 'ctl status | wc -l'
 check "and is healthy" status
 check "a viewer" lab exec m1 env -C /run ctl user create vic --role viewer
 # shellcheck disable=SC2016

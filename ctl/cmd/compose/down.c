@@ -198,6 +198,8 @@ static int compose_down(struct ctl *c)
 
     if (images[0] != '\0' && strcmp(images, "local") != 0 && strcmp(images, "all") != 0)
         return ctl_fail(c, "invalid --rmi \"%.40s\": use local or all", images);
+    if (flags_bool(c->flags, "shared-volumes") && !flags_bool(c->flags, "volumes"))
+        return ctl_fail(c, "--shared-volumes needs --volumes");
     int rc = deployed_open(c, flags_arg_count(c->flags), &d, &e);
 
     if (rc < 0)
@@ -237,6 +239,7 @@ const struct cmd command_compose_down = {
     OPTIONS(FLAG_DRY_RUN,
             BOOL("remove-orphans", 0, "Also remove services that the Compose file does not define"),
             STR("rmi", 0, NULL, NULL, "Also remove images (\"all\", or \"local\" for those without a name in the file)", "local|all"),
+            BOOL("shared-volumes", 0, "With --volumes, also remove those that have the data of another project which is down"),
             FLAG_TIMEOUT,
             BOOL("volumes", 'v', "Also remove the project's named and anonymous volumes, with their data"),
             FLAG_YES),

@@ -298,7 +298,8 @@ static int compose_logs(struct ctl *c)
         rc = deployed_open_unchecked(c, compose_options(c, flags_arg_count(c->flags)), &d, &e);
     if (rc == 0)
         rc = select_kept(c, &d, o.kept != NULL, &kept, &e);
-    if (rc == 0 && d.selected.count == 0 && !kept_logs_exist(c, &kept))
+    if (rc == 0 && d.selected.count == 0 &&
+        (flags_bool(c->flags, "no-removed") || !kept_logs_exist(c, &kept)))
         return 0;
     if (rc == 0 && d.selected.count == 0 && o.kept == NULL)
         (void)fprintf(c->err, "Nothing of this is deployed; " LOG_KEPT_HINT ".\n");
@@ -334,6 +335,7 @@ const struct cmd command_compose_logs = {
             OPT("index", FLAG_U64, NULL, "Show only the replica with this number"),
             HIDDEN("no-color", FLAG_BOOL),
             BOOL("no-log-prefix", 0, "Do not print the service's name before each line"),
+            FLAG_LOG_NO_REMOVED,
             STR("since", 0, NULL, NULL, "Show logs since a timestamp (\"2026-01-02T13:23:37Z\") or a duration ago (\"42m\")", NULL),
             STR("tail", 'n', NULL, "all", "Number of lines to show from the end of each task's log", "all"),
             BOOL("timestamps", 't', "Show timestamps"),

@@ -205,6 +205,7 @@ const struct cmd command_service_logs = {
                 EXAMPLE("Read the last hour of its second replica", "ctl service logs --since 1h web.2"),
     OPTIONS(BOOL("details", 0, "Show extra details provided to logs"),
             BOOL("follow", 'f', "Follow log output"),
+            FLAG_LOG_NO_REMOVED,
             BOOL("no-resolve", 0, "Do not map IDs to Names in output"),
             BOOL("no-task-ids", 0, "Do not include task IDs in output"),
             BOOL("no-trunc", 0, "Do not truncate output"),

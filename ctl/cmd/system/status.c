@@ -7,6 +7,7 @@
 #include "ctl/ops/floating.h"
 #include "ctl/ops/problems.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/show/heading.h"
 #include "ctl/show/story.h"
 #include "ctl/show/terminal.h"
 #include "ctl/show/output.h"
@@ -169,7 +170,8 @@ static int system_status(struct ctl *c)
         else
             print_recent(c, list);
         (void)fflush(c->out);
-        for (size_t i = 0; i < list->n_advice && !output_is_discarded(c->out); i++)
+        for (size_t i = 0;
+             i < list->n_advice && remarks_are_welcome(c) && !output_is_discarded(c->out); i++)
             (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, list->advice[i]));
     }
     return rc != 0 ? rc : exit_status(list);

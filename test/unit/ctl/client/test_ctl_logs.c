@@ -287,6 +287,12 @@ TEST_LOOP(remarks_fit_the_request_and_stay_out_of_merged_streams, 0, 6)
     logs.n_warnings = 1;
     logs.done = true;
     k.logs = &logs;
+    struct result apart = fake_run(&k, args);
+
+    ck_assert_int_eq(strstr(apart.err, remarks[_i].remark) != NULL,
+                     _i == 5); /* lines are missing */
+    result_free(&apart);
+    k.terminal = true;
     struct result r = fake_run(&k, args);
     FILE *both = tmpfile();
     struct ctl c = { .out = both, .err = both, .now_ns = FAKE_NOW_NS, .client = fake_client(&k) };

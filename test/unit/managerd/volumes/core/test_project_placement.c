@@ -125,6 +125,10 @@ static const struct {
     { { "app", "s3" }, "", 1 },
     { { "app", "worker" }, "task.container.env[0]=APP_ROLE=worker", 1 },
     { { "db", "db-test" }, "task.container.env[0]=HOST=db-test", 1 },
+    { { "db", "db-read" }, "task.container.env[0]=UPSTREAM_HOST=db", 2 },
+    { { "pg-main", "pg-copy" }, "task.container.env[0]=FROM=pg://me@pg-main:5432/shop", 2 },
+    { { "db", "stats" }, "task.container.env[0]=PGDATA=/var/db/data", 1 },
+    { { "redis", "queue" }, "task.container.env[0]=URL=redis://elsewhere:6379", 1 },
     { { "db", "db2" }, "", 2 },
     { { "db", "db-replica" }, "", 2 },
     { { "a", "b" }, "", 2 },
@@ -141,6 +145,21 @@ TEST_LOOP(one_image_is_spread_only_for_members, 0, ARRAY_LEN(alike))
     add(alike[_i].names[1], "redis", arena_printf(&a, DATA "second %s", alike[_i].settings));
     run_ms(5000);
     ck_assert_uint_eq(count_hosts(alike[_i].names, 2), alike[_i].hosts);
+}
+
+/* The first only has a user of the service's name, and the second writes dumps. */
+TEST_LOOP(a_name_in_a_variable_alone_makes_no_copy, 0, 2)
+{
+    static const char *const names[] = { "postgres", "other" };
+    static const char *const other[] = {
+        DATA "second task.container.env[0]=USER=postgres",
+        DATA "second task.container.mounts[0].target=/dumps task.container.env[0]=HOST=postgres",
+    };
+
+    add(names[0], "postgres", DATA "first task.container.env[0]=USER=me");
+    add(names[1], "postgres", other[_i]);
+    run_ms(5000);
+    ck_assert_uint_eq(count_hosts(names, 2), 1);
 }
 
 TEST(each_role_of_one_image_is_spread)
