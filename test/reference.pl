@@ -365,7 +365,7 @@ services:
       - type: bind
         source: ./uploads
         target: /uploads
-        x-skep: {sync: true}            # in a mount
+        x-skep: {shared: true}          # in a mount
 volumes:
   thumbnails:
     x-skep: {backup: "off"}             # in a top-level volume

@@ -33,7 +33,8 @@ bool compose_keeps_replicas(const Skep__ServiceSpec *spec)
 
 bool compose_shares_volume(const Skep__ServiceSpec *spec, const Skep__Mount *m)
 {
-    if (!compose_rules_apply(spec) || spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
+    if (!(compose_rules_apply(spec) || m->volume_shared) ||
+        spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
         return false;
     const Skep__Placement *placement = spec->task->placement;
     Skep__VolumePolicy policy = m->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET

@@ -38,6 +38,7 @@ static void add_mount(struct task_features *f, const Skep__Mount *m)
     need_agent(f, m->n_tmpfs_options > 0, LEVEL_4, "a tmpfs option");
     need_agent(f, m->n_tmpfs_kernel_options > 0, LEVEL_5, "the owner or relative size of a tmpfs");
     need_agent(f, m->volume_sync, LEVEL_7, "a volume with synchronous writes");
+    need_agent(f, m->volume_shared, LEVEL_8, "a volume with shared files");
 }
 
 static void add_container(struct task_features *f, const Skep__ContainerSpec *c)

@@ -469,6 +469,7 @@ static int change_mount(struct storage *st, const struct bind_path *b, Skep__Ser
     m->target = bind.target;
     m->read_only = bind.read_only;
     m->volume_sync = bind.volume_sync;
+    m->volume_shared = bind.volume_shared;
     m->volume_nocopy = true;
     m->volume_subpath = subpath_of(
         st, s, b, compose_deployed_mount(st->services, spec->annotations->name, m->target));

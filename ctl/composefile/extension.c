@@ -116,7 +116,8 @@ static bool find_volume(const struct stack *stack, const struct value *mount, st
 const char *extension_volume_field(struct arena *a, const char *mount, const struct member *setting)
 {
     const char *text = setting->value->text;
-    bool is_bool = strcmp(setting->key, "mirror") == 0 || strcmp(setting->key, "sync") == 0;
+    bool is_bool = strcmp(setting->key, "mirror") == 0 || strcmp(setting->key, "sync") == 0 ||
+                   strcmp(setting->key, "shared") == 0;
 
     return options_field(a, mount, arena_printf(a, "volume-%s", setting->key),
                          is_bool ? compose_bool(text) : text);
@@ -130,8 +131,9 @@ static int check_volume(struct arena *a, const struct member *volume, struct err
     if (all == NULL || all->value->kind == VALUE_NULL)
         return 0;
     if (all->value->kind != VALUE_MAP)
-        return compose_refuse(all, where, e,
-                              "must be a mapping with policy, standby, backup, mirror or sync");
+        return compose_refuse(
+            all, where, e,
+            "must be a mapping with policy, standby, backup, mirror, shared or sync");
     for (size_t i = 0; i < all->value->count; i++) {
         const struct member *m = &all->value->members[i];
         Skep__Mount *mount;
@@ -139,9 +141,11 @@ static int check_volume(struct arena *a, const struct member *volume, struct err
         if (strcmp(m->key, "backup") == 0)
             continue;
         if (strcmp(m->key, "policy") != 0 && strcmp(m->key, "standby") != 0 &&
-            strcmp(m->key, "mirror") != 0 && strcmp(m->key, "sync") != 0)
+            strcmp(m->key, "mirror") != 0 && strcmp(m->key, "sync") != 0 &&
+            strcmp(m->key, "shared") != 0)
             return compose_refuse(
-                m, where, e, "unknown key \"%.60s\"; use policy, standby, backup, mirror or sync",
+                m, where, e,
+                "unknown key \"%.60s\"; use policy, standby, backup, mirror, shared or sync",
                 m->key);
         const char *text = extension_volume_field(a, "type=volume,source=v,target=/v", m);
         int rc = parse_mount(a, text, "/", &mount, e);

@@ -190,10 +190,12 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
 
     if (where[0] == '\0' && is_misspelled(c->arena, m) && check_top(c, m))
         return;
-    if (exact && schema_find(parent->keys, "bind") != NULL &&
-        value_find(m->value, "sync") != NULL) {
-        if (m->value->count > 1)
-            compose_warn(c, m, "%s: only sync has an effect in a mount",
+    size_t of_mount =
+        (size_t)(value_find(m->value, "sync") != NULL) + (value_find(m->value, "shared") != NULL);
+
+    if (exact && schema_find(parent->keys, "bind") != NULL && of_mount > 0) {
+        if (m->value->count > of_mount)
+            compose_warn(c, m, "%s: only shared and sync have an effect in a mount",
                          terminal_line(c->arena, here));
         return;
     }

@@ -68,6 +68,7 @@ int stack_mount_text(const struct stack *s, const struct value *v, const char **
     const char *source = value_get_text(v, "source");
     const char *mode = value_get_text(value_at(v, "tmpfs"), "mode");
     const struct member *sync = value_find(value_at(v, "x-skep"), "sync");
+    const struct member *shared = value_find(value_at(v, "x-skep"), "shared");
     struct strings parts = { 0 };
     const char *text = NULL;
     uint64_t number;
@@ -92,6 +93,8 @@ int stack_mount_text(const struct stack *s, const struct value *v, const char **
         text = options_field(a, text, "source", source);
     if (rc < 0)
         return rc;
+    if (shared != NULL) /* after the volume's own setting, so that a mount can withdraw it */
+        text = extension_volume_field(a, text, shared);
     strings_add(a, &parts, text != NULL ? text : "");
     options_add_pairs(a, &parts, "volume-label", value_get(value_at(v, "volume"), "labels"));
     *ret = strings_join(a, &parts, ",");

@@ -32,6 +32,7 @@ static const struct field volume_fields[] = {
     FIELD("Standby", "volume_standby", .flags = FIELD_EXTENSION),
     FIELD("NoMirror", "volume_unmirrored", .flags = FIELD_EXTENSION),
     FIELD("Sync", "volume_sync", .flags = FIELD_EXTENSION),
+    FIELD("Shared", "volume_shared", .flags = FIELD_EXTENSION),
     { 0 },
 };
 static const struct field tmpfs_fields[] = {

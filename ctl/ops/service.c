@@ -67,7 +67,7 @@ static int check_update_limits(struct context *c, const Skep__ServiceSpec *spec,
     return 0;
 }
 
-/* Refuses routes, mirrors and backup settings that an older leader would ignore. */
+/* Refuses routes, mirrors, shared files and backup settings that an older leader would ignore. */
 static int check_effective(struct context *c, const Skep__ServiceSpec *spec, struct err *e)
 {
     if (spec == NULL || spec->task == NULL)
@@ -80,6 +80,10 @@ static int check_effective(struct context *c, const Skep__ServiceSpec *spec, str
                            "%.60s has no effect as a container's label; set it with --label, or "
                            "under deploy.labels",
                            k->labels[i]->key);
+    }
+    for (size_t i = 0; k != NULL && i < k->n_mounts; i++) {
+        if (k->mounts[i]->volume_shared)
+            return cluster_need_level(c, LEVEL_8, "a volume with shared files", e);
     }
     if (spec->mirror != NULL)
         return cluster_need_level(c, LEVEL_6, "a mirror", e);

@@ -240,6 +240,8 @@ static int mount_field(struct mount_state *s, const struct field *f, struct err 
         return mount_bool(f, &s->mount->read_only, e);
     if (key_is(f, "volume-sync")) /* also for a bind, which may become a stored folder */
         return mount_bool(f, &s->mount->volume_sync, e);
+    if (key_is(f, "volume-shared"))
+        return mount_bool(f, &s->mount->volume_shared, e);
     if (strncmp(f->key, "bind-", 5) == 0)
         return mount_bind_field(s, f, e);
     if (strncmp(f->key, "volume-", 7) == 0)

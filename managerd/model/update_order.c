@@ -4,6 +4,7 @@
 
 #include "common/model/node.h"
 #include "common/model/requests.h"
+#include "common/model/shared_files.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/writer.h"
@@ -36,14 +37,18 @@ const Skep__Task *update_order_witness(const struct store *s, const Skep__Servic
     return best;
 }
 
+/* A declaration of shared files in the `next` spec also covers the tasks that it replaces. */
 static const char *obstacle_in(struct arena *a, const struct store *s,
-                               const Skep__ServiceSpec *spec)
+                               const Skep__ServiceSpec *spec, const Skep__ServiceSpec *next)
 {
     const Skep__ContainerSpec *c = spec->task->container;
 
     for (size_t i = 0; i < c->n_mounts; i++) {
-        if (c->mounts[i]->type != SKEP__MOUNT__TYPE__TMPFS && !c->mounts[i]->read_only)
-            return arena_printf(a, "it can write to %.200s", c->mounts[i]->target);
+        const Skep__Mount *m = c->mounts[i];
+
+        if (m->type != SKEP__MOUNT__TYPE__TMPFS && !m->read_only && !m->volume_shared &&
+            shared_files_mount(next, m->source, m->target) == NULL)
+            return arena_printf(a, "it can write to %.200s", m->target);
     }
     for (size_t i = 0; spec->endpoint != NULL && i < spec->endpoint->n_ports; i++) {
         const Skep__PortConfig *port = spec->endpoint->ports[i];
@@ -83,22 +88,24 @@ static bool fills_nodes(const struct store *s, const Skep__ServiceSpec *spec)
 const char *update_order_obstacle(struct arena *a, const struct store *s,
                                   const Skep__Service *service)
 {
-    const char *why = obstacle_in(a, s, service->spec);
+    const char *why = obstacle_in(a, s, service->spec, service->spec);
     struct store_iter it;
 
     /* The old tasks count too: a replica keeps a volume that only its image still names. */
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL && why == NULL;
          t = store_iter_next(&it)) {
         const Skep__Revision *r = task_has_ended(t) ? NULL : store_task_revision(s, t);
+        const char *path =
+            shared_files_lacking(service->spec, t->status->volumes, t->status->n_volumes);
 
-        if (r != NULL && t->status->n_volumes > 0)
-            why = arena_printf(a, "it has a volume at %.200s", t->status->volumes[0]->key);
+        if (r != NULL && path != NULL)
+            why = arena_printf(a, "it has a volume at %.200s", path);
         else if (r != NULL)
-            why = obstacle_in(a, s, r->spec);
+            why = obstacle_in(a, s, r->spec, service->spec);
     }
     if (why != NULL)
         return why;
-    if (service->n_volumes > 0 || writer_stops_first(s, service))
+    if (shared_files_lacking_in(service) != NULL || writer_stops_first(s, service))
         return "it is the only writer of its data";
     if (!service_gets_requests(service->spec, update_order_witness(s, service)))
         return "it was not seen listening on a port, so it may be a worker that must not run twice";

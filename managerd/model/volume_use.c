@@ -6,6 +6,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/reason.h"
+#include "common/model/shared_files.h"
 #include "common/template/task_template.h"
 #include "managerd/model/anonymous.h"
 #include "managerd/model/mirrors.h"
@@ -229,7 +230,9 @@ static struct volume_uses uses_of(struct arena *a, const struct store *s,
     uses.items = arena_array(a, c->n_mounts + service->n_volumes, sizeof(*uses.items));
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Skep__Mount *m = c->mounts[i];
-        struct volume_use use = { .mount = m, .writes = !m->read_only, .sync = m->volume_sync };
+        struct volume_use use = { .mount = m,
+                                  .writes = !m->read_only,
+                                  .sync = m->volume_sync || m->volume_shared };
 
         if (!find_name(a, service, slot, &use))
             continue;
@@ -276,8 +279,10 @@ static void add_anonymous(const struct store *s, const Skep__Service *service,
                           const Skep__ReplicaVolume *v, struct volume_uses *uses)
 {
     static const Skep__Mount unnamed = SKEP__MOUNT__INIT;
+    const Skep__Mount *shared = shared_files_mount(service->spec, "", v->target);
     struct volume_use use = { .name = v->name,
-                              .mount = &unnamed,
+                              .mount = shared != NULL ? shared : &unnamed,
+                              .sync = shared != NULL,
                               .standby_ns = service->spec->volume_standby,
                               .per_slot = true,
                               .writes = true,
@@ -383,6 +388,22 @@ bool volume_keeps_slots(const struct store *s, const Skep__Service *service)
     return false;
 }
 
+/* Several mounts may lead into one volume, as into a stored folder. */
+static bool writes_only_shared(const Skep__Service *service, const struct volume_use *use)
+{
+    const Skep__ContainerSpec *c = service->spec->task->container;
+
+    if (use->mount->source[0] == '\0')
+        return use->mount->volume_shared;
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const Skep__Mount *m = c->mounts[i];
+
+        if (!m->read_only && !m->volume_shared && strcmp(m->source, use->mount->source) == 0)
+            return false;
+    }
+    return true;
+}
+
 static bool writes_alone(const struct store *s, const Skep__Service *service,
                          bool if_fresh_by_default)
 {
@@ -398,7 +419,8 @@ static bool writes_alone(const struct store *s, const Skep__Service *service,
         bool counts = if_fresh_by_default ? !volume_use_is_cache(service, use)
                                           : use->policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH;
 
-        if (use->writes && counts && volume_use_is_exclusive(service, use))
+        if (use->writes && counts && volume_use_is_exclusive(service, use) &&
+            !writes_only_shared(service, use))
             return true;
     }
     return false;

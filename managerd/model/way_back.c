@@ -4,6 +4,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/service.h"
+#include "common/model/shared_files.h"
 #include "common/model/task.h"
 #include "managerd/model/failed_start.h"
 #include "managerd/model/protected.h"
@@ -74,7 +75,8 @@ const char *way_back_data_path(const Skep__ServiceSpec *spec)
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Skep__Mount *m = c->mounts[i];
 
-        if (m->source[0] != '\0' && !m->read_only && !mount_is_engine_socket(m) &&
+        if (m->source[0] != '\0' && !m->read_only && !m->volume_shared &&
+            !mount_is_engine_socket(m) &&
             (m->type == SKEP__MOUNT__TYPE__BIND || !is_cache(spec, m->volume_policy)))
             return m->target;
     }
@@ -142,9 +144,12 @@ const char *way_back_written_path(const struct store *s, const Skep__Service *se
             continue;
         if (way_back_data_path(r->spec) != NULL)
             return way_back_data_path(r->spec);
-        if (t->n_volumes + t->status->n_volumes > 0 &&
-            !is_cache(r->spec, SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET))
-            return (t->n_volumes > 0 ? t->volumes : t->status->volumes)[0]->key;
+        const char *anonymous = shared_files_lacking(r->spec, t->volumes, t->n_volumes);
+
+        if (anonymous == NULL)
+            anonymous = shared_files_lacking(r->spec, t->status->volumes, t->status->n_volumes);
+        if (anonymous != NULL && !is_cache(r->spec, SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET))
+            return anonymous;
     }
     const Skep__Revision *last = completed_without_tasks(s, service);
 

@@ -11,7 +11,7 @@ bool way_back_same_version(const Skep__ServiceSpec *a, const Skep__ServiceSpec *
 bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec);
 /* Tells whether the service runs to its end, as a migration does. A rollback would run it again. */
 bool way_back_runs_once(const struct store *s, const Skep__Service *service, uint64_t since);
-/* Returns the path of a volume or folder that the spec may write to, unless it is a cache. */
+/* Returns the path of a writable volume or folder that is no cache, and has no shared files. */
 const char *way_back_data_path(const Skep__ServiceSpec *spec);
 /* Returns such a path, or an anonymous volume's, if a version other than `former` may have started
  * on it, and otherwise NULL. former is NULL for a new service. */

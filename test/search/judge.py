@@ -76,6 +76,12 @@ def describe(requests):
     return f'{len(failed)} of {len(requests)} requests failed from {clock(failed[0].began)} on ({results})'
 
 
+def summary(requests):
+    failed = failures(requests)
+    span = f', within {max(request.ended for request in failed) - failed[0].began:.1f} s' if failed else ''
+    return f'{len(failed)} of {len(requests)} requests failed{span}'
+
+
 def have_failed_for(requests, seconds, now):
     """Tells whether most requests have failed in each third of that time, and since. Later ones may still be open."""
     end = now - PATIENCE_S

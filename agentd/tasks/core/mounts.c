@@ -282,7 +282,7 @@ static struct container_volume *plan_name(struct build *b, const Skep__Mount *m,
     p->volume_names[p->volume_name_count] =
         (struct container_volume){ .name = xstrdup(name),
                                    .writes = !m->read_only,
-                                   .sync = m->volume_sync,
+                                   .sync = m->volume_sync || m->volume_shared,
                                    .mirror = id_from_str(mirror_of(b, m, name)) };
     return &p->volume_names[p->volume_name_count++];
 }

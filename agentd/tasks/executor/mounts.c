@@ -277,7 +277,8 @@ static bool is_sync_wanted(const struct task_table *table, const char *volume)
         const Skep__ContainerSpec *k = en->assignment->spec->task->container;
 
         for (size_t m = 0; m < k->n_mounts; m++)
-            if (k->mounts[m]->volume_sync && strcmp(k->mounts[m]->source, volume) == 0)
+            if ((k->mounts[m]->volume_sync || k->mounts[m]->volume_shared) &&
+                strcmp(k->mounts[m]->source, volume) == 0)
                 return true;
     }
     return false;

@@ -131,6 +131,8 @@ static void keep_mount_settings(const json_t *sent, const Skep__ContainerSpec *o
             m->volume_unmirrored = was->volume_unmirrored;
         if (json_member(options, "Sync") == NULL)
             m->volume_sync = was->volume_sync;
+        if (json_member(options, "Shared") == NULL)
+            m->volume_shared = was->volume_shared;
     }
 }
 

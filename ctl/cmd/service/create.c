@@ -334,7 +334,7 @@ static int service_scale(struct ctl *c)
     "mode=ingress|host, host_ip=ADDRESS, name=NAME, and source=snat|preserve|local: whether tasks see "\
     "the node's address, the client's, or the client's because only the node's own tasks answer.\n\n"\
     "The option --mount takes type=bind|volume|tmpfs, source, target, readonly, bind-propagation, bind-recursive, "\
-    "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, volume-policy, volume-standby, volume-mirror, volume-sync, tmpfs-size and "     \
+    "bind-create-src, volume-nocopy, volume-label, volume-driver, volume-opt, volume-policy, volume-standby, volume-mirror, volume-sync, volume-shared, tmpfs-size and "     \
     "tmpfs-mode.\n\n"                                                                              \
     "The options --secret and --config take source, target, uid, gid and mode; a source NAME@NUMBER pins that version. " \
     "--network takes name, alias, ip and " \

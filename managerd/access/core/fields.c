@@ -28,7 +28,7 @@ static const struct {
     { "Mount", "type source target read_only bind_create bind_nonrecursive "
                "bind_read_only_force_recursive volume_nocopy volume_labels volume_driver "
                "volume_subpath volume_policy volume_standby tmpfs_size_bytes tmpfs_mode "
-               "tmpfs_options tmpfs_kernel_options volume_unmirrored volume_sync" },
+               "tmpfs_options tmpfs_kernel_options volume_unmirrored volume_sync volume_shared" },
     { "SecretReference", "secret_id secret_name file" },
     { "ConfigReference", "config_id config_name file" },
     { "FileTarget", "name uid gid mode" },

@@ -91,7 +91,13 @@ int writers_check(const struct control_env *env, const Skep__Service *old,
                   const Skep__Service *service, struct err *e)
 {
     const struct store *s = env->core->store;
+    const Skep__Mount *data = database_collision(service->spec, 1, service->spec, 1);
 
+    if (data != NULL && data->volume_shared)
+        return err_set(e, ERR_INVALID,
+                       "%.60s holds PostgreSQL's data, and shared is only for plain files; remove "
+                       "that setting",
+                       data->source);
     if (replicas_of(service) == 0 || database_mount(service->spec) == NULL)
         return 0;
     int rc = check_replicas(old, service, e);

@@ -86,6 +86,7 @@ struct life {
     enum intent intent;
     uint32_t omitted;      /* a bit for each act that this seed leaves out */
     uint64_t disturbed_ms; /* the last command or fault */
+    bool shares_files;     /* the volume of the service db is declared as plain files */
     bool is_joined;        /* see MIX_FIXED_SEEDS */
     bool has_accident, has_skew, checks_history;
     bool has_ring;   /* three services follow each other */

@@ -176,6 +176,7 @@ static void begin(struct life *l, uint64_t seed, enum focus focus)
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
     l->is_joined = seed > MIX_FIXED_SEEDS;
+    l->shares_files = l->is_joined && seed % 11 == 9;
     const struct features f =
         l->is_joined ? joined_features(l, focus) : fixed_features(l, seed, focus);
 

@@ -184,6 +184,16 @@ static void draw_dependency(struct life *l, struct member *m, Skep__ServiceSpec 
     draw(l, spec, "depends_on[0].condition=", m->needs->role == MIGRATE ? "COMPLETED" : "HEALTHY");
 }
 
+/* The rules then expect a rollback, unless the service also has an undeclared volume. */
+static void share_files(struct life *l, struct member *m, Skep__ServiceSpec *spec)
+{
+    draw(l, spec, "task.container.mounts[0].volume_shared=", "true");
+    draw(l, spec, "", "update.order=ORDER_START_FIRST rollback.order=ORDER_START_FIRST");
+    m->has_volume = spec->task->container->n_mounts > 1;
+    if (!m->has_volume)
+        draw(l, spec, "replicated.replicas=", "1|1|2");
+}
+
 static void create(struct life *l, struct member *m, uint64_t cast)
 {
     Skep__ServiceSpec *spec = spec_service(&l->arena, m->name, roles[m->role].always);
@@ -206,6 +216,8 @@ static void create(struct life *l, struct member *m, uint64_t cast)
     if (l->releases.judge != NULL && (m->role == DB || m->role == API))
         spec_set(&spec->base, &l->arena, "task.container.command[0]=listen");
     m->has_volume = m->role < MIGRATE;
+    if (m->role == DB && l->shares_files)
+        share_files(l, m, spec);
     m->has_secret = life_one_in(l, 2);
     mix_draw_port(l, m, spec);
     mix_draw_mirror(l, m, spec);

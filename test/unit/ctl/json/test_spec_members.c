@@ -194,6 +194,15 @@ TEST(older_daemons_do_not_get_a_synchronous_volume)
     ck_assert_int_lt(level_fit(&s->base, LEVEL_6, &e), 0);
 }
 
+TEST(older_daemons_do_not_get_shared_files)
+{
+    Skep__ServiceSpec *s = NULL;
+
+    ck_assert_int_eq(read_spec(VOLUME("'VolumeOptions':{'Shared':true}"), &s), 0);
+    ck_assert_uint_eq(task_features_find(s->task).agent_level, LEVEL_8);
+    ck_assert_int_lt(level_fit(&s->base, LEVEL_7, &e), 0);
+}
+
 TEST(an_old_engine_does_not_get_the_task)
 {
     Skep__ServiceSpec *s = NULL;

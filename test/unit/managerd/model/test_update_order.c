@@ -11,6 +11,12 @@
 #define LISTENS RUNS "status.open_ports[0]=80 "
 #define MOUNT "task.container.mounts[0].source=/srv task.container.mounts[0].target=/data "
 #define READ_ONLY "task.container.mounts[0].read_only=true"
+#define SHARED "task.container.mounts[0].volume_shared=true "
+#define VOLUME                                                                                     \
+    "task.container.mounts[0].type=VOLUME task.container.mounts[0].source=up "                     \
+    "task.container.mounts[0].target=/data "
+#define SECOND "task.container.mounts[1].type=VOLUME task.container.mounts[1].target=/html "
+#define HAS_HTML "status.volumes[0].key=/html"
 #define PORT "endpoint.ports[0].published_port=80 "
 
 static struct fixture f;
@@ -62,6 +68,16 @@ static const struct order_case {
     { "", LISTENS, MOUNT, "", "write to /data" },
     { MOUNT, LISTENS, READ_ONLY, "", "write to /data" },
     { "", LISTENS "status.volumes[0].key=/db", "", "", "volume at /db" },
+    { MOUNT SHARED, LISTENS, "", "", NULL },
+    { VOLUME, LISTENS, SHARED, "", NULL },
+    { VOLUME SHARED, LISTENS, "task.container.mounts[0].volume_shared=false", "",
+      "write to /data" },
+    { VOLUME, LISTENS, SHARED "task.container.mounts[0].source=other", "", "write to /data" },
+    { VOLUME SHARED SECOND, LISTENS, "", "", "write to /html" },
+    { VOLUME SHARED, LISTENS HAS_HTML, "", "", "volume at /html" },
+    { VOLUME SHARED, LISTENS HAS_HTML, SECOND "task.container.mounts[1].volume_shared=true", "",
+      NULL },
+    { VOLUME SHARED "task.stop_after_disconnect=30s", LISTENS, "", "", "only writer" },
     { PORT "endpoint.ports[0].publish_mode=PUBLISH_HOST", LISTENS, "", "", "port 80" },
     { "task.networks[0].ipv4_address=10.0.0.9", LISTENS, "", "", "fixed address" },
     { "task.container.devices[0]=/dev/ttyUSB0", LISTENS, "", "", "device" },

@@ -97,7 +97,8 @@ static bool writes_alone(const Skep__ServiceSpec *spec)
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
         const Skep__Mount *m = c->mounts[i];
 
-        if (m->type != SKEP__MOUNT__TYPE__TMPFS && !m->read_only && m->source[0] != '\0' &&
+        if (m->type != SKEP__MOUNT__TYPE__TMPFS && !m->read_only && !m->volume_shared &&
+            m->source[0] != '\0' &&
             (spec->replicated->replicas == 1 || strstr(m->source, "{{") != NULL))
             return true;
     }

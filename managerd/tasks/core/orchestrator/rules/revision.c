@@ -4,6 +4,7 @@
  *
  * DEVIATION: SwarmKit gives every new task the current spec, also after that has failed. */
 #include "common/model/reason.h"
+#include "common/model/shared_files.h"
 #include "managerd/model/way_back.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
@@ -72,7 +73,7 @@ static bool may_have_newer_data(const struct pass *p)
     const Skep__Service *s = p->service;
 
     if (update_reason(s->update_status) == REASON(RELEASE_FAILED))
-        return s->n_volumes > 0 || way_back_data_path(s->spec) != NULL;
+        return shared_files_lacking_in(s) != NULL || way_back_data_path(s->spec) != NULL;
     return service_update_has_failed(s) && way_back_is_closed(p->env->store, s);
 }
 

@@ -27,6 +27,7 @@ services:
       WORDPRESS_DB_USER: wordpress
       WORDPRESS_DB_PASSWORD: ${DB_PASSWORD}
     volumes:
+      - {type: volume, target: /var/www/html, x-skep: {shared: true}}
       - uploads:/var/www/html/wp-content/uploads
       - ./plugins:/var/www/html/wp-content/mu-plugins:ro
       - ./settings.ini:/etc/blog/settings.ini:ro
@@ -39,4 +40,4 @@ services:
 
 volumes:
   db_data:
-  uploads:
+  uploads: {x-skep: {shared: true}}
