@@ -116,6 +116,9 @@ void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volum
                         const Skep__Volume *from)
 {
     for (size_t i = 0; i < from->n_copies; i++) {
+        /* After a restore of the managers, two records can list one copy. */
+        if (volume_copy_get(v, from->copies[i]->id) != NULL)
+            continue;
         Skep__VolumeCopy *c = volume_add_copy(env, a, v, from->copies[i]->host);
 
         *c = *from->copies[i];

@@ -280,6 +280,11 @@ TEST(a_failover_to_a_superseded_copy_takes_the_other_volumes_back)
     ck_assert_str_eq(mix_run(72020626, NULL).broken, "");
 }
 
+TEST(a_copy_that_two_merged_records_list_is_pruned_once)
+{
+    ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
