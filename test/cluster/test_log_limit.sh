@@ -17,7 +17,7 @@ engine_with() {
     lab exec m1 sh -c "echo '{\"live-restore\": true$1}' >/etc/docker/daemon.json"
     lab start m1 dockerd
 }
-status() { ctl status 2>&1; }
+status() { lab exec m1 ctl status 2>&1; }
 advises() { status | grep -- "$1"; }
 bounded='max-file:5 max-size:52428800'
 
