@@ -220,7 +220,8 @@ class Steps:
             if what == 'volume':
                 self.before_correction.append(lambda: self.main.commit(volume=former.volume))
         elif what == 'service':
-            self.deploy(self.main, '--remove-orphans', '--yes', seconds=180 * self.lab.patience)
+            result = self.deploy(self.main, '--remove-orphans', '--yes', seconds=180 * self.lab.patience)
+            self.fail('no harm', result.status != 0 and f"the manual's rename fails: {result.last_line}")
         else:  # as docs/how-to/rename.md says
             self.close()
             self.must('backup', 'export', f'{self.name}_{former.volume}', self.folder / f'{number}.tar')
