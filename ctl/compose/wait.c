@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/release.h"
 #include "common/text.h"
 #include "ctl/compose/addresses.h"
 #include "ctl/compose/deployed.h"
@@ -43,7 +44,7 @@ enum phase {
 struct watched {
     const Skep__Service *deployed;
     bool must_complete, must_be_healthy, edited;
-    bool told_of_volume, told_of_check;
+    bool told_of_volume, told_of_check, tried;
     bool held; /* see goal.h */
     enum phase phase;
     const Skep__Task *task; /* its status explains the phase; may be NULL */
@@ -279,6 +280,8 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
         text = "waits for promotion";
     else if (awaited_canaries(x) != NULL)
         text = "waits for the promotion of a dependency";
+    else if (x->phase == PHASE_WAITING && t == NULL && x->tried && w->c->out_terminal != NULL)
+        text = TRIAL_NOTICE;
     else if (x->now->spec->schedule != NULL)
         text = "scheduled";
     else if (x->phase == PHASE_COMPLETED)
@@ -487,7 +490,8 @@ static int decide_start(struct waiter *w, bool overdue, struct err *e)
             return fail(w, x, OUTCOME_FAILED, e);
         starting |= x->phase == PHASE_STARTING && x->task != NULL &&
                     x->task->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED;
-        retrying |= !settled && (x->phase != PHASE_WAITING || awaits_decision(w, x));
+        retrying |= !settled && (x->phase != PHASE_WAITING || awaits_decision(w, x) ||
+                                 release_has_trial(x->now));
         if (!settled && late == NULL)
             late = x;
     }
@@ -587,6 +591,11 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
         return rc;
     if (watch->outage != 0)
         w->progress_ms = client_now_ms(scratch->client);
+    for (struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
+        if (release_has_trial(x->now) && !x->tried && watch->deadline_ms != 0)
+            watch->deadline_ms += RELEASE_TRIAL_MS;
+        x->tried = release_has_trial(x->now);
+    }
     if (attached && has_ended(w, &w->exit_code)) {
         watch->done = true;
     } else if (!w->started) {

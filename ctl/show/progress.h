@@ -58,6 +58,8 @@ void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t 
 /* Takes the service's name and the message of its update. */
 #define HELD_NOTICE "The update of %s is still paused: %s\n"
 
+#define TRIAL_NOTICE "keeps former replicas until the new ones have been judged"
+
 /* The options of a wait for a service to converge. */
 struct progress_options {
     const char *service_id;

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/message.h"
 #include "common/model/compose_rules.h"
+#include "common/model/release.h"
 #include "common/model/service.h"
 #include "ctl/model/edit.h"
 #include "ctl/ops/history.h"
@@ -38,7 +39,7 @@ struct waiting {
     uint32_t wait_ms;      /* the next look is due after this time, even if nothing changes */
     uint64_t converged_ms; /* 0 = not converged */
     uint64_t idle_ms;      /* 0 = something is on its way */
-    bool converged;
+    bool converged, tried;
     bool one_shot;          /* another service waits for this one to complete */
     bool told_awaited;      /* the screen has a line that says what the update waits for */
     struct awaited blocker; /* the dependency whose failure has ended the wait */
@@ -405,6 +406,12 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     w->last_seen = (Skep__Service *)message_clone(&w->now.service->base);
     w->looks++;
     w->wait_ms = SECOND_MS;
+    if (release_has_trial(w->now.service) && !w->tried) {
+        w->tried = true;
+        watch->deadline_ms += watch->deadline_ms != 0 ? RELEASE_TRIAL_MS : 0;
+        if (w->screen.terminal != NULL)
+            screen_say(&w->screen, "update", TRIAL_NOTICE);
+    }
     w->status = decide(w);
     if (w->status == GO_ON && watch->overdue)
         w->status = timed_out(w);

@@ -73,6 +73,13 @@ const Skep__Release *release_peek(const struct deployment *d, struct arena *a)
     return release_of(d, answer);
 }
 
+uint64_t release_trials_ms(const struct deployment *d)
+{
+    const Skep__Release *r = release_peek(d, &d->plan.stack.ctl->arena);
+
+    return r != NULL ? r->n_cleared * RELEASE_TRIAL_MS : 0;
+}
+
 static bool awaits_former_version(const Skep__Release *r)
 {
     return r->state == RELEASE(TAKEN_BACK) && r->rollback == ROLLBACK(RETURNING);
@@ -250,8 +257,10 @@ int release_wait(const struct release_wait *o, struct err *e)
 
     if (!w.d->protects || w.d->scales || client_is_dry(c->client))
         return 0;
+    if (o->deadline_ms != 0)
+        watch.deadline_ms = w.deadline_ms += release_trials_ms(w.d);
     if (o->start_failed)
-        watch.deadline_ms = MIN(o->deadline_ms != 0 ? o->deadline_ms : UINT64_MAX,
+        watch.deadline_ms = MIN(w.deadline_ms != 0 ? w.deadline_ms : UINT64_MAX,
                                 client_now_ms(c->client) + AFTER_FAILURE_MS);
     (void)fflush(c->out);
     const int rc = watch_run(ctl_context(c), &watch, e);

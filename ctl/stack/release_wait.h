@@ -18,5 +18,7 @@ enum {
 int release_wait(const struct release_wait *o, struct err *e) MUST_CHECK;
 /* Returns the release that the deployment is part of, without waiting; NULL if none is known. */
 const Skep__Release *release_peek(const struct deployment *d, struct arena *a);
+/* Returns how much the release's trials add to --wait-timeout so far. */
+uint64_t release_trials_ms(const struct deployment *d);
 
 #endif

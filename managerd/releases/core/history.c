@@ -181,6 +181,8 @@ void release_follow_history(struct release_look *l, uint64_t seen_number)
             continue;
         l->release->corrected |=
             l->watch->phase == PHASE_SUSPECTING && entry->number != l->release->number;
+        if (entry->number != l->release->number)
+            l->release->n_cleared = l->watch->tried_count = 0;
         l->watch->step_ms = l->env->now_ms;
         l->release->number = entry->number;
         l->release->batch = entry->batch;

@@ -72,6 +72,7 @@ static void look_at_release(const struct release_look *l, struct findings *x)
             x->unrepaired =
                 arena_printf(l->arena, "%s is still paused", object_name(&m->service->base));
     }
+    release_look_at_trial(l, &x->facts);
     if (release_is_under_way(l))
         w->step_ms = l->env->now_ms;
     if (l->env->wall_ns < excused_until)
@@ -244,6 +245,9 @@ static void take_step(const struct release_look *l, const struct findings *x,
     case STEP_CLEAR:
         enter(l, PHASE_WATCHING);
         break;
+    case STEP_END_TRIAL:
+        release_end_trial(l);
+        break;
     case STEP_LACK_REQUESTS:
         release_abandon(l, arena_printf(l->arena, "%s, and too few have followed; check the site",
                                         release_failing_requests(l)));
@@ -276,6 +280,7 @@ static void check_invariants(const Skep__Release *before, const Skep__Release *r
 
     ASSERT(release_is_open(r) || r->failed_node[0] == '\0');
     ASSERT(r->state == RELEASE(WATCHED) || r->state == before->state || r->reason[0] != '\0');
+    ASSERT(r->n_cleared == before->n_cleared || r->state == RELEASE(WATCHED));
     /* Skep never goes back and forth: it rolls a release back once, and undoes that once. */
     ASSERT(r->rollback == before->rollback || was_returning || before->state == RELEASE(WATCHED));
     ASSERT(before->rollback != ROLLBACK(UNDONE) ||

@@ -16,6 +16,8 @@ struct release_watch {
     uint64_t forgiven_ms; /* when failures were last found to have ended */
     uint64_t repaired_ms; /* the last look before `unrepaired` was set */
     bool unrepaired;      /* a service has failed that did so before the release */
+    uint64_t trial_ms;    /* when the latest trial began */
+    size_t tried_count;   /* services on trial at the last look */
     struct release_watch *next;
 };
 
@@ -108,6 +110,12 @@ const Skep__Node *release_evicting_host(const struct release_look *l);
 /* Chooses the tasks whose logs a client shows. */
 void release_note_tasks(const struct release_look *l);
 
+/* ---- trial.c ---- */
+
+bool release_is_on_trial(const struct release_look *l, const struct release_member *m);
+void release_look_at_trial(const struct release_look *l, struct release_facts *f);
+void release_end_trial(const struct release_look *l);
+
 /* ---- visitors.c ---- */
 
 void release_note_baselines(const struct release_look *l, const Skep__HistoryEntry *base);
@@ -117,6 +125,7 @@ const char *release_failing_requests(const struct release_look *l);
 /* Does the same for those that go on failing, and records their routes. */
 const char *release_note_failed_routes(const struct release_look *l);
 bool release_site_fails(const struct release_look *l);
+enum release_trial release_trial_requests(const struct release_look *l);
 /* Counts the latest requests to all routes. */
 struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms);
 /* Counts those of the former version, once its clients have had time to connect again. */

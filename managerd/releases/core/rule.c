@@ -6,6 +6,8 @@
 enum {
     SUSPENDED_MS_MAX = 5 * 60 * 1000, /* a slow reboot */
     RETURNING_MS_MAX = 10 * 60 * 1000,
+    TRIAL_MS_MIN = 2000,   /* for a crash at the start */
+    TRIAL_QUIET_MS = 8000, /* `up` of 0.6.0 gives up after 10 s without progress */
 };
 
 /* A service that crashes again and again is never calm, so its own time counts too. */
@@ -81,6 +83,16 @@ static enum release_step while_returning(const struct release_facts *f)
     return !f->task_failed && f->requests == REQUESTS_ABSENT ? STEP_RETURNED : STEP_UNPROVEN;
 }
 
+/* Only failures prolong a trial, and only a suspicion does so beyond the time of a watch. */
+static bool trial_is_over(const struct release_facts *f)
+{
+    if (f->phase == PHASE_SUSPECTING)
+        return f->trial_ms >= 2 * RELEASE_WATCH_MS;
+    if (f->task_failed || f->trial == TRIAL_FAILING)
+        return MAX(f->trial_ms, f->calm_ms) >= RELEASE_WATCH_MS;
+    return f->trial_ms >= (f->trial == TRIAL_SOUND ? TRIAL_MS_MIN : TRIAL_QUIET_MS);
+}
+
 enum release_step release_rule(const struct release_facts *f)
 {
     if (f->phase == PHASE_SUSPENDED)
@@ -89,6 +101,8 @@ enum release_step release_rule(const struct release_facts *f)
         return f->can_suspend ? STEP_SUSPEND : STEP_ABANDON;
     if (f->phase == PHASE_RETURNING)
         return while_returning(f);
+    if (f->trial != TRIAL_NONE && trial_is_over(f))
+        return STEP_END_TRIAL;
     if (f->phase == PHASE_REPLACING)
         return while_replacing(f);
     return f->phase == PHASE_SUSPECTING ? while_suspecting(f) : while_watching(f);

@@ -30,11 +30,16 @@ enum release_requests {
     REQUESTS_FAILING,
 };
 
+/* What the latest requests show while a service is on trial. */
+enum release_trial { TRIAL_NONE, TRIAL_SOUND, TRIAL_TOO_FEW, TRIAL_FAILING };
+
 struct release_facts {
     enum release_phase phase;
     uint64_t phase_ms;      /* how long the phase has lasted */
     uint64_t calm_ms;       /* how long no service has been on its way, or waited for a host */
     uint64_t unrepaired_ms; /* how long a service has failed that did so before the release */
+    uint64_t trial_ms;      /* how long the trial has lasted */
+    enum release_trial trial;
     enum release_requests requests;
     bool host_failed;    /* since the release began, or since its watch was resumed */
     bool hosts_in_doubt; /* one may have failed, but has no verdict yet */
@@ -55,8 +60,9 @@ enum release_step {
     STEP_AWAIT_TASKS, /* requests do not count for now, */
     STEP_COUNT_ANEW,  /* and then only from here on */
     STEP_SUSPECT,
-    STEP_CLEAR,   /* the suspicion has no ground any more */
-    STEP_FORGIVE, /* the failures have ended, and do not count again */
+    STEP_CLEAR,     /* the suspicion has no ground any more */
+    STEP_FORGIVE,   /* the failures have ended, and do not count again */
+    STEP_END_TRIAL, /* the last former replicas may be replaced */
     STEP_LACK_REQUESTS,
     STEP_CONCLUDE,     /* the watch is over */
     STEP_LEAVE_FAILED, /* the former version is no better */

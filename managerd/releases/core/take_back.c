@@ -8,6 +8,7 @@
 #include "common/model/requests.h"
 #include "common/model/service.h"
 #include "common/model/task.h"
+#include "common/text_list.h"
 #include "managerd/model/release.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/way_back.h"
@@ -215,6 +216,15 @@ void release_pause(const struct release_look *l, const struct release_member *m,
     status.started_at = l->env->wall_ns;
     if (service.update_status != NULL)
         status = *service.update_status;
+    /* After a trial, too few former replicas may be left. */
+    status.awaits_verdict =
+        status.state != SKEP__UPDATE_STATUS__STATE__COMPLETED &&
+        !service_has_one_replica(service.spec) &&
+        !text_list_has(l->release->cleared, l->release->n_cleared, service.id) &&
+        (l->release->n_failed_routes > 0 || release_member_failure(l, m, 0) != NULL);
+    if (status.awaits_verdict && level_of_cluster(l->env->store) >= LEVEL_8)
+        release_note(l, arena_printf(l->arena, "Any former replicas of %s get its requests.",
+                                     object_name(&service.base)));
     status.state = SKEP__UPDATE_STATUS__STATE__PAUSED;
     status.reason = REASON(RELEASE_FAILED);
     status.message =

@@ -69,6 +69,11 @@ bool release_is_under_way(const struct release_look *l)
     EACH_MEMBER (m, l) {
         if (!m->changed || is_idle(m->service, m->service->spec))
             continue;
+        /* A trial stands for the last step, also for the services that wait for it. */
+        if (release_is_on_trial(l, m) ||
+            (l->watch->tried_count > 0 &&
+             reason_is_dependency(update_reason(m->service->update_status))))
+            continue;
         if (service_is_updating(m->service) || service_awaits_promotion(m->service))
             return true;
         EACH_TASK (t, l, m, it) {

@@ -186,6 +186,25 @@ bool release_site_fails(const struct release_look *l)
     return false;
 }
 
+/* A new leader has no counts yet, so the baselines tell it that there are visitors. */
+enum release_trial release_trial_requests(const struct release_look *l)
+{
+    const struct visited *v = routes_visited(l);
+    bool few = v->route == NULL && l->release->n_baselines > 0;
+
+    for (; v->route != NULL && !l->release->repairs; v++) {
+        const struct recent_count last =
+            recent_latest(v->recent, l->watch->trial_ms, UINT64_MAX, REQUESTS_MIN);
+
+        if (v->baseline_ppm <= FAILING_PPM &&
+            (recent_exceeds(last, v->baseline_ppm) || 2 * last.failed > last.requests))
+            return TRIAL_FAILING;
+        few |= last.requests < REQUESTS_MIN &&
+               recent_since(v->recent, ago(l, RELEASE_WATCH_MS)).requests > 0;
+    }
+    return few ? TRIAL_TOO_FEW : TRIAL_SOUND;
+}
+
 struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms)
 {
     struct recent_count all = { 0 };

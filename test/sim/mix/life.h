@@ -318,6 +318,8 @@ void mix_releases_event(struct life *l, const struct store_event *ev);
 /* Sends good and bad releases to a converged stack, and checks their verdicts. */
 void mix_releases_try(struct life *l);
 /* Sends and reports requests. Returns when the next ones are due. */
+/* Returns the share of the requests that the service answers. */
+double mix_share_served(struct life *l, const struct member *m);
 uint64_t mix_visitors_tick(struct life *l);
 
 void mix_backups_begin(struct life *l);

@@ -1,8 +1,9 @@
-/* Protects the stack, runs the product's judge of releases, and checks G1 to G5. The rules for data
+/* Protects the stack, runs the product's judge of releases, and checks G1 to G6. The rules for data
  * hold at all times. Verdicts are checked in trials: single releases of a converged stack. */
 #include "common/model/reason.h"
 #include "common/model/release.h"
 #include "managerd/model/protected.h"
+#include "test/lib/spec_text.h"
 #include "test/sim/mix/life.h"
 
 #define VERDICT(name) SKEP__RELEASE__STATE__##name
@@ -19,6 +20,7 @@ struct trial {
     const char *flaw;
     unsigned before[ROLES]; /* each service's release; 0: the trial leaves it alone */
     bool host_failed;
+    bool uploads;  /* the web gets a folder to write to, and several replicas */
     bool migrates; /* the release is good, but its migration breaks the old tasks of the api */
 };
 
@@ -126,6 +128,17 @@ static const Skep__Release *await_verdict(struct life *l)
     return NULL;
 }
 
+static void add_uploads(struct life *l, struct member *m, Skep__ServiceSpec *spec)
+{
+    spec_set_all(&spec->base, &l->arena,
+                 "task.container.mounts[0].type=BIND task.container.mounts[0].source=/uploads "
+                 "task.container.mounts[0].target=/uploads update.canary=0");
+    spec->replicated->replicas = MAX(spec->replicated->replicas, (uint64_t)2);
+    if (!m->starts_first)
+        spec->update->parallelism = 1; /* stopping all at once leaves nothing to keep */
+    m->has_volume = true;
+}
+
 /* Sends the services one by one, as a single command does. */
 static void send_release(struct life *l, struct trial *t, bool whole)
 {
@@ -142,6 +155,8 @@ static void send_release(struct life *l, struct trial *t, bool whole)
         if (m->role == API && t->migrates)
             spec->task->container->image =
                 arena_printf(&l->arena, "%s:%u-warm-%u", m->name, l->release, 1 + life_roll(l, 15));
+        if (m->role == WEB && t->uploads)
+            add_uploads(l, m, spec);
         if (m == t->culprit)
             spec->task->container->image =
                 arena_printf(&l->arena, "%s:%u-%s", m->name, l->release, t->flaw);
@@ -294,6 +309,23 @@ static void draw_flaw(struct life *l, struct trial *t)
         t->flaw = life_pick(l, "crash-1|crash-15|crash-25|fail|reject");
 }
 
+/* The web cannot be rolled back from here on, so the former replicas must outlast a bad release. */
+static void try_with_uploads(struct life *l)
+{
+    struct trial t = { .culprit = &l->members[WEB], .flaw = "errors-100" };
+
+    if (!try_release(l, &(struct trial){ .uploads = true }, true) || life_is_broken(l))
+        return;
+    world_run_ms(&l->world, BASELINE_MS);
+    (void)try_release(l, &t, false);
+    if (life_is_broken(l))
+        return;
+    mix_settle(l);
+    if (!t.host_failed && mix_share_served(l, t.culprit) < 1)
+        life_break(l, "G6: the update of the web is paused, and its bad replicas get requests");
+    (void)try_release(l, &(struct trial){ 0 }, true);
+}
+
 void mix_releases_try(struct life *l)
 {
     if (l->restored)
@@ -315,4 +347,7 @@ void mix_releases_try(struct life *l)
         if (!try_release(l, &t, false) && !life_is_broken(l))
             (void)try_release(l, &(struct trial){ 0 }, true); /* G1 checks the result */
     }
+    if (!l->has_accident && !life_is_broken(l) && l->visitors.per_visit >= BUSY &&
+        life_one_in(l, 2))
+        try_with_uploads(l);
 }

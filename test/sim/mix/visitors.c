@@ -1,5 +1,6 @@
 /* Sends requests to a protected stack, and reports them as the hosts' proxies do. A request passes
  * web, api and db. An image with the tag "errors-N" fails N % of those that it gets. */
+#include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 
 enum { VISIT_MS = 600 }; /* the hosts take turns to report, each about as often as an agent */
@@ -10,11 +11,10 @@ static bool is_reachable(struct life *l, unsigned host)
            l->unfit.hosts[host].cut == 0;
 }
 
-/* Returns the share of the requests that the service answers. */
-static double share_served(struct life *l, const struct member *m)
+double mix_share_served(struct life *l, const struct member *m)
 {
-    double served = 0;
-    unsigned count = 0;
+    double served[2] = { 0 }; /* the second is for the tasks that are a last resort */
+    unsigned count[2] = { 0 };
     struct store_iter it;
 
     if (life_service(l, m) == NULL)
@@ -23,13 +23,14 @@ static double share_served(struct life *l, const struct member *m)
         if (!is_up(t))
             continue;
         const char *tag = strstr(life_spec_of(l, t)->task->container->image, "errors-");
+        const bool aside = cluster_task_stands_by(l->world.store, t);
 
-        count++;
+        count[aside]++;
         if (is_reachable(l, host_of(t)) &&
             (m->role != API || release_of(life_spec_of(l, t)) >= l->visitors.schema))
-            served += tag != NULL ? 1 - strtod(tag + strlen("errors-"), NULL) / 100 : 1;
+            served[aside] += tag != NULL ? 1 - strtod(tag + strlen("errors-"), NULL) / 100 : 1;
     }
-    return count > 0 ? served / count : 0;
+    return count[0] > 0 ? served[0] / count[0] : count[1] > 0 ? served[1] / count[1] : 0;
 }
 
 static void report(struct life *l, unsigned host)
@@ -55,8 +56,9 @@ uint64_t mix_visitors_tick(struct life *l)
     if (l->world.now_ms < l->visitors.due_ms)
         return l->visitors.due_ms;
     const unsigned host = l->visitors.turn++ % DISKS_HOSTS;
-    const double percent = (100 - l->visitors.noise_percent) * share_served(l, &l->members[WEB]) *
-                           share_served(l, &l->members[API]) * share_served(l, &l->members[DB]);
+    const double percent =
+        (100 - l->visitors.noise_percent) * mix_share_served(l, &l->members[WEB]) *
+        mix_share_served(l, &l->members[API]) * mix_share_served(l, &l->members[DB]);
 
     for (unsigned i = 0; i < l->visitors.per_visit; i++) {
         struct traffic_counts *c = &l->visitors.counts[life_roll(l, DISKS_HOSTS)];

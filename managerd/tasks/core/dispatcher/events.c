@@ -10,6 +10,7 @@
 #include "common/model/task_lease.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_moves.h"
+#include "managerd/model/way_back.h"
 #include "managerd/tasks/core/dispatcher/internal.h"
 
 enum { VXLAN_PORT_DEFAULT = 4789 };
@@ -97,11 +98,22 @@ static struct endpoint *endpoint_of(const struct dispatcher *d, const Skep__Task
     return ep != NULL && ep->place != NULL && !ep->removed ? ep : NULL;
 }
 
-static enum serving serving_of(const struct place *p, const Skep__Task *t)
+static bool keeps_former(const Skep__Service *s)
+{
+    return s != NULL && s->update_status != NULL && s->update_status->awaits_verdict;
+}
+
+/* The former replicas stand by from a release's trial on, and the new ones after its failure. */
+static enum serving serving_of(const struct store *s, const struct place *p, const Skep__Task *t)
 {
     if (!p->up || p->missed || !task_is_wanted(t) || !task_serves(t))
         return SERVING_NOT;
-    return p->unfit ? SERVING_UNFIT : SERVING_FIT;
+    const Skep__Service *service = store_service(s, t->service_id);
+    const Skep__Revision *r = keeps_former(service) ? store_task_revision(s, t) : NULL;
+    const bool stands_by =
+        r != NULL && way_back_same_version(r->spec, service->spec) == service_is_paused(service);
+
+    return p->unfit || stands_by ? SERVING_UNFIT : SERVING_FIT;
 }
 
 /* Derives an endpoint's state from its task. A job's running task has the desired state COMPLETE,
@@ -263,8 +275,10 @@ static void set_serving(struct dispatcher *d, struct endpoint *ep, enum serving 
 static void endpoint_update(struct dispatcher *d, struct endpoint *ep, bool changed)
 {
     const Skep__Task *t = (const Skep__Task *)ep->record.object;
+    const enum serving serving = serving_of(d->index.store, ep->place, t);
 
-    set_serving(d, ep, serving_of(ep->place, t));
+    changed |= (serving == SERVING_UNFIT) != (ep->serving == SERVING_UNFIT); /* the mark `spare` */
+    set_serving(d, ep, serving);
     endpoint_move(d, ep, state_of(d, ep, t), changed);
 }
 
@@ -415,7 +429,7 @@ static bool service_changed(const Skep__Service *a, const Skep__Service *b)
     return false;
 }
 
-static void update_task_routes(struct dispatcher *d, const Skep__Service *service)
+static void update_endpoints(struct dispatcher *d, const Skep__Service *service)
 {
     struct store_iter it;
 
@@ -423,8 +437,9 @@ static void update_task_routes(struct dispatcher *d, const Skep__Service *servic
          t = store_iter_next(&it)) {
         struct endpoint *ep = endpoint_of(d, t);
 
-        if (ep != NULL && endpoint_set_routes(ep, service))
-            endpoint_sync(d, ep, true);
+        if (ep != NULL)
+            endpoint_update(d, ep,
+                            service->spec->https != NULL && endpoint_set_routes(ep, service));
     }
 }
 
@@ -452,9 +467,10 @@ static void on_service(struct dispatcher *d, const Skep__Service *before,
     index_set_object(r, after != NULL ? &after->base : NULL);
     index_record_sync(&d->index, r, l.nets, l.count, changed);
     index_record_put(&d->index, r);
-    if (before != NULL && after != NULL && after->spec->https != NULL &&
-        before->meta->spec_version != after->meta->spec_version)
-        update_task_routes(d, after);
+    if (before != NULL && after != NULL &&
+        (keeps_former(before) || keeps_former(after) ||
+         (after->spec->https != NULL && before->meta->spec_version != after->meta->spec_version)))
+        update_endpoints(d, after);
 }
 
 /* ---- networks ---- */

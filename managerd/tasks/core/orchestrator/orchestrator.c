@@ -208,8 +208,8 @@ static void core_on_event(void *core, const struct store_event *ev)
         on_node(o, ev);
     } else if (ev->kind == SKEP__KIND__KIND_VOLUME) {
         on_volume(o, ev);
-    } else if (ev->kind == SKEP__KIND__KIND_BACKUP_RUN) {
-        o->watching_due = true; /* a restore may have left a dependency stopped */
+    } else if (ev->kind == SKEP__KIND__KIND_BACKUP_RUN || ev->kind == SKEP__KIND__KIND_PROJECT) {
+        o->watching_due = true; /* a restore may have left a dependency stopped, or a trial ended */
     } else if (ev->kind == SKEP__KIND__KIND_CLUSTER) {
         o->all_due = true; /* the history limit */
     }

@@ -16,15 +16,22 @@
 #include <inttypes.h>
 
 #include "common/model/reason.h"
+#include "common/model/release.h"
 #include "common/model/service.h"
 #include "common/text.h"
+#include "common/text_list.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/route_claims.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/way_back.h"
+#include "managerd/store/levels.h"
+#include "managerd/store/revisions.h"
 #include "managerd/tasks/core/orchestrator/modes/modes.h"
 
 typedef Skep__UpdateStatus__State state_t;
+
+enum { LOAD_FACTOR_MAX = 4 };
 
 struct update {
     struct rollout rollout;
@@ -32,7 +39,7 @@ struct update {
     struct progress *progress; /* one per slot */
     size_t slot_count, stale_count, busy_count, watched_count, failing_count;
     size_t concerned_count, failed_count;
-    size_t stood_count;
+    size_t stood_count, former_count;
     const Skep__Task *failure; /* the latest */
     const Skep__Task *missing; /* a task that found no node */
 };
@@ -71,6 +78,7 @@ static void set_status(struct pass *p, state_t state, Skep__Reason reason, const
     status.failed_task_id = failure != NULL ? failure->id : (char *)"";
     status.awaited = NULL;
     status.canary_pending = status.canary_pending && state == SKEP__UPDATE_STATUS__STATE__PAUSED;
+    status.awaits_verdict = false;
     status.awaits_promotion = reason == REASON(AWAITS_PROMOTION);
     service.update_status = &status;
     if (state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED) {
@@ -115,6 +123,7 @@ static struct update *survey(struct pass *p, struct slot **slots, size_t n)
     for (size_t i = 0; i < n; i++) {
         u->progress[i] = slot_progress(p, &u->rollout, slots[i]);
         count(u, &u->progress[i]);
+        u->former_count += slots[i]->running && slots[i]->clean == NULL;
     }
     return u;
 }
@@ -244,6 +253,43 @@ static enum turn turn_of(const struct pass *p, const struct slot *s)
     return s->running ? TURN_RUNNING : TURN_IDLE;
 }
 
+/* Tells whether former replicas must stay until the judge of releases has cleared the service. A
+ * plan has no judge, and canaries keep former replicas by themselves. Whoever stops all replicas at
+ * once may rely on it that two versions never share the data. */
+static bool needs_trial(struct pass *p, const struct update *u)
+{
+    const struct store *s = p->env->store;
+    const Skep__Project *project = protected_service(s, p->service->spec);
+    const uint64_t places = u->rollout.config->parallelism;
+
+    if (project == NULL || u->state != SKEP__UPDATE_STATUS__STATE__UPDATING || u->slot_count < 2 ||
+        p->env->no_scheduled_runs || canary_limits(p) || level_of_cluster(s) < LEVEL_8 ||
+        (!settings_start_first(p) && (places == 0 || places >= u->slot_count)) ||
+        (way_back_data_path(p->service->spec) == NULL && !way_back_is_closed(s, p->service)))
+        return false;
+    const Skep__History *h = revisions_of_stack(s, project->name);
+    const Skep__Release *r = project->release;
+
+    p->watches_others = true;
+    if (h != NULL && h->changed != project->seen_changed &&
+        !pass_waited(p, p->service->update_status->started_at, 5 * TEXT_NS_PER_S))
+        return true; /* the judge has yet to see the change */
+    return r != NULL && r->state == RELEASE(WATCHED) &&
+           p->service->meta->spec_version > r->since_version &&
+           !text_list_has(r->cleared, r->n_cleared, p->service_id);
+}
+
+static void begin_trial(struct pass *p)
+{
+    Skep__Service service = *p->service;
+    Skep__UpdateStatus status = *service.update_status;
+
+    status.awaits_verdict = true;
+    service.update_status = &status;
+    store_tx_update(p->tx, &service.base, service.meta->version, 0);
+    p->changed = true;
+}
+
 static void start_some(struct pass *p, const struct update *u, struct slot **slots, size_t n)
 {
     uint64_t parallelism = u->rollout.config->parallelism;
@@ -251,6 +297,8 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
     bool hurries = takes_release_back(p) && settings_start_first(p);
     uint64_t places = parallelism == 0 || hurries ? UINT64_MAX : parallelism;
     uint64_t used = u->busy_count;
+    const size_t kept = needs_trial(p, u) ? 1 + (n - 1) / LOAD_FACTOR_MAX : 0;
+    size_t former = u->former_count;
     /* Scaling down has to remove the canaries first. */
     bool from_top = canary_limits(p) && settings_keep_low_slots(p);
 
@@ -268,6 +316,11 @@ static void start_some(struct pass *p, const struct update *u, struct slot **slo
                 continue;
             if (!pass_room(p) || (slot_alive(slots[i]) && !pace_admit(p)))
                 return;
+            if (turn == TURN_RUNNING && former-- <= kept) {
+                if (u->busy_count == 0 && !p->changed && !release_has_trial(p->service))
+                    begin_trial(p);
+                return;
+            }
             replace_slot(p, slots[i]);
             used++;
         }
@@ -354,7 +407,6 @@ bool update_judge(struct pass *p, struct slot **slots, size_t n)
  * can take their requests. Too few of those would collapse under them. */
 static bool former_version_suffices(const struct pass *p, struct slot **slots, size_t n)
 {
-    enum { LOAD_FACTOR_MAX = 4 };
     size_t serving = 0;
 
     if (!takes_release_back(p) || !service_is_updating(p->service) ||

@@ -11,6 +11,7 @@
 #include "managerd/store/secret_versions.h"
 #include "test/lib/disks_rig.h"
 #include "test/sim/cluster_files.h"
+#include "test/sim/cluster_rules.h"
 
 #define FIRST " update.order=ORDER_START_FIRST rollback.order=ORDER_START_FIRST"
 #define WEB "https.routes[0]=a.test:80 replicated.replicas=2" FIRST
@@ -40,19 +41,22 @@ static inline void send(const char *name, const char *image, const char *more)
 
 static inline uint64_t failing_percent(void)
 {
-    uint64_t all = 0, bad = 0;
+    uint64_t all[2] = { 0 }, bad[2] = { 0 }; /* the second is for the last resort */
     struct store_iter it;
 
     for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, "web")->id, &it);
          t != NULL; t = store_iter_next(&it)) {
         if (!task_is_live(t) || !task_serves(t))
             continue;
-        all++;
+        const bool aside = cluster_task_stands_by(w->store, t);
         const char *image = store_task_revision(w->store, t)->spec->task->container->image;
 
-        bad += strstr(image, "bad") != NULL || strstr(image, broken) != NULL;
+        all[aside]++;
+        bad[aside] += strstr(image, "bad") != NULL || strstr(image, broken) != NULL;
     }
-    return all == 0 ? 100 : MAX(noise_percent, 100 * bad / all);
+    const size_t i = all[0] == 0;
+
+    return all[i] == 0 ? 100 : MAX(noise_percent, 100 * bad[i] / all[i]);
 }
 
 static inline void visit(int seconds)

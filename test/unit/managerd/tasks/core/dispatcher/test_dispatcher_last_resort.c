@@ -113,6 +113,27 @@ TEST_LOOP(a_task_on_a_doubtful_node_is_the_last_resort, 0, 6)
     ck_assert(!record("db1")->unheard && !peer()->peer->down);
 }
 
+TEST_LOOP(a_trial_gives_the_requests_to_one_version, 0, 2)
+{
+    change(SKEP__KIND__KIND_SERVICE, "web",
+           "spec.task.container.image=new update_status.state=UPDATING");
+    run("web3", "web", "n2");
+    dispatcher_rig_task_desired(&r, "web1", STATE(SHUTDOWN));
+    ck_assert(seen("web2") == UP && seen("web3") == UP);
+    change(SKEP__KIND__KIND_SERVICE, "web", "update_status.awaits_verdict=true");
+    ck_assert(seen("web2") == DRAINING && seen("web3") == UP && record("web2")->named);
+    change(SKEP__KIND__KIND_SERVICE, "web", "update_status.state=PAUSED");
+    if (_i == 1) {
+        dispatcher_rig_new_leader(&r);
+        n1 = dispatcher_rig_agent(&r, "n1");
+    }
+    ck_assert(seen("web2") == UP && seen("web3") == DRAINING && !record("web2")->spare);
+    dispatcher_rig_task_state(&r, "web2", STATE(FAILED));
+    ck_assert(seen("web3") == UP && record("web3")->spare);
+    change(SKEP__KIND__KIND_SERVICE, "web", "update_status.awaits_verdict=false");
+    ck_assert(seen("web3") == UP && !record("web3")->spare);
+}
+
 TEST_LOOP(the_last_resort_ends, 0, 11)
 {
     change_n2(DOWN, REASON(NODE_DOWN));
