@@ -244,7 +244,7 @@ struct wish {
     const char *identity;  /* that the leader expects */
     const char *check;     /* a health check */
     unsigned inherits;     /* the task of slot 1 whose container it may take over */
-    bool anonymous, read_only, sync, others_sync;
+    bool anonymous, read_only, sync, shared, others_sync;
 };
 
 static void assign(unsigned number, struct wish w)
@@ -271,6 +271,7 @@ static void assign(unsigned number, struct wish w)
     m->target = (char *)"/data";
     m->read_only = w.read_only;
     m->volume_sync = w.sync;
+    m->volume_shared = w.shared;
     expected[0]->sync = w.others_sync;
     m->volume_labels = &label;
     m->n_volume_labels = 1;
@@ -338,14 +339,14 @@ static bool starts_synchronous(unsigned number, struct wish w)
     return holds("lsattr disk/volumes/db/_data/seed | grep -q '^..S'");
 }
 
-TEST(a_volume_is_synchronous_while_any_service_asks_for_that)
+TEST_LOOP(a_volume_is_synchronous_while_any_service_asks_for_that, 0, 2)
 {
     SKIP_UNLESS(access("/dev/loop-control", W_OK) == 0, "it needs loop devices");
     sh("umount disk; mke2fs -qt ext4 ext4 16M >/dev/null; mount -o loop ext4 disk");
     mount_mirror();
     ck_assert(starts_synchronous(1, (struct wish){ .others_sync = true }));
     ck_assert(!starts_synchronous(2, (struct wish){ 0 }));
-    ck_assert(starts_synchronous(3, (struct wish){ .sync = true }));
+    ck_assert(starts_synchronous(3, (struct wish){ .sync = _i == 0, .shared = _i == 1 }));
     ck_assert(starts_synchronous(4, (struct wish){ 0 }));
 }
 
