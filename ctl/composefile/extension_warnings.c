@@ -187,12 +187,11 @@ void extension_warn(struct compose *c, const struct key *parent, const struct me
     const char *here = arena_printf(c->arena, "%s%s%s", where, where[0] != '\0' ? "." : "", m->key);
     const char *joined = joined_setting(m, is_read);
     bool exact = strcmp(m->key, "x-skep") == 0;
-
-    if (where[0] == '\0' && is_misspelled(c->arena, m) && check_top(c, m))
-        return;
     size_t of_mount =
         (size_t)(value_find(m->value, "sync") != NULL) + (value_find(m->value, "shared") != NULL);
 
+    if (where[0] == '\0' && is_misspelled(c->arena, m) && check_top(c, m))
+        return;
     if (exact && schema_find(parent->keys, "bind") != NULL && of_mount > 0) {
         if (m->value->count > of_mount)
             compose_warn(c, m, "%s: only shared and sync have an effect in a mount",

@@ -13,7 +13,6 @@
 #include "ctl/ops/history.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/promote.h"
-#include "ctl/stack/shared_hint.h"
 #include "ctl/ops/protection.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/volume_remove.h"
@@ -376,7 +375,7 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
         body.spec_version = before;
         spec->task->force_update =
             there->spec->task->force_update + (force || d->restarts || d->renews_volumes);
-        rc = shared_hint_send(c, there, &body, &after, e);
+        rc = deployment_send_update(c, there, &body, &after, e);
     }
     if (rc < 0)
         return err_wrap(e, rc, "failed to update service %s", spec->annotations->name);

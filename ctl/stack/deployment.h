@@ -60,6 +60,10 @@ int deployment_look(struct deployment *d, struct err *e) MUST_CHECK;
 int deployment_protect(const struct deployment *d, struct err *e) MUST_CHECK;
 /* deployment_order.c: gives the services of a protected project the order auto. */
 void deployment_choose_orders(struct deployment *d);
+/* Works like service_send_update(), but may name `shared` in the leader's notice of the order. */
+int deployment_send_update(struct ctl *c, const Skep__Service *there,
+                           const Skep__ServiceUpdateRequest *body, Skep__Service **ret,
+                           struct err *e) MUST_CHECK;
 /* Waits a few seconds at most until the agents have reported where the running tasks listen. */
 int deployment_await_ports(const struct deployment *d, struct err *e) MUST_CHECK;
 /* Returns the service of this name as it was before, or NULL. */

@@ -393,15 +393,13 @@ static bool writes_only_shared(const Skep__Service *service, const struct volume
 {
     const Skep__ContainerSpec *c = service->spec->task->container;
 
-    if (use->mount->source[0] == '\0')
-        return use->mount->volume_shared;
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Skep__Mount *m = c->mounts[i];
 
         if (!m->read_only && !m->volume_shared && strcmp(m->source, use->mount->source) == 0)
             return false;
     }
-    return true;
+    return use->mount->source[0] != '\0' || use->mount->volume_shared;
 }
 
 static bool writes_alone(const struct store *s, const Skep__Service *service,
