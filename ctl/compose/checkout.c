@@ -13,14 +13,15 @@
 #include "common/hash.h"
 #include "common/model/folder_volume.h"
 #include "ctl/compose/bind_paths.h"
+#include "ctl/compose/stored_file.h"
 #include "ctl/compose/volumes.h"
 
-enum { NAME_CHARS = 8, COMPARED_BYTES_MAX = 256 << 10 };
+enum { NAME_CHARS = 8, COMPARED_BYTES_MAX = 256 << 10, CLONED_BYTES_MAX = 32 << 20 };
 
-static uint64_t hash_entry(const FTSENT *f, size_t root_chars)
+static uint64_t hash_entry(const FTSENT *f, size_t root_chars, size_t bytes_max)
 {
     uint64_t hash = hash_str(f->fts_path + root_chars, 0);
-    CLEANUP_BUF struct buf content = BUF_INIT(COMPARED_BYTES_MAX);
+    CLEANUP_BUF struct buf content = BUF_INIT(bytes_max);
     char target[PATH_MAX] = "";
 
     if (f->fts_info == FTS_SL && readlink(f->fts_accpath, target, sizeof(target) - 1) > 0)
@@ -28,24 +29,35 @@ static uint64_t hash_entry(const FTSENT *f, size_t root_chars)
     if (f->fts_info != FTS_F)
         return hash;
     hash = hash_u64((uint64_t)f->fts_statp->st_size, hash + (f->fts_statp->st_mode & S_IXUSR));
-    if (f->fts_statp->st_size < COMPARED_BYTES_MAX &&
+    if ((uint64_t)f->fts_statp->st_size < bytes_max &&
         buf_read_file(&content, f->fts_accpath, NULL) == 0)
         return hash_bytes(buf_str(&content), content.size, hash);
     return hash_u64((uint64_t)f->fts_statp->st_mtime, hash);
 }
 
-/* Equal checkouts have equal digests, but for large files, which every `up` would have to read. */
-static const char *checkout_digest(struct arena *a, const char *path)
+/* A file from bytes_max on counts by its size and time. */
+static uint64_t hash_tree(const char *path, size_t bytes_max)
 {
     char *const roots[] = { (char *)path, NULL };
     FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
     uint64_t sum = 0; /* so the order of the entries does not matter */
 
     for (const FTSENT *f; walk != NULL && (f = fts_read(walk)) != NULL;)
-        sum += f->fts_info != FTS_DP ? hash_entry(f, strlen(path)) : 0;
+        sum += f->fts_info != FTS_DP ? hash_entry(f, strlen(path), bytes_max) : 0;
     if (walk != NULL)
         (void)fts_close(walk);
-    return arena_printf(a, "%016" PRIx64, sum);
+    return sum;
+}
+
+/* Equal checkouts have equal digests, but for large files, which every `up` would have to read. */
+static const char *checkout_digest(struct arena *a, const char *path)
+{
+    return arena_printf(a, "%016" PRIx64, hash_tree(path, COMPARED_BYTES_MAX));
+}
+
+bool checkout_paths_equal(const char *a, const char *b)
+{
+    return hash_tree(a, CLONED_BYTES_MAX) == hash_tree(b, CLONED_BYTES_MAX);
 }
 
 uint64_t checkout_bytes(const char *path)
@@ -127,6 +139,14 @@ void checkout_note(const struct project *p, bool copied, struct folder_sent *sen
     sent->checkout = copied ? p->dir : "";
 }
 
+/* The checkout may have fetched data that others lack. A folder for data stays one. */
+void checkout_settle(const struct project *p, struct folder_sent *sent)
+{
+    if (sent->content[0] != '\0')
+        checkout_note(p, true, sent);
+    sent->digest = checkout_digest(&p->ctl->arena, path_of(p, sent));
+}
+
 /* That release did not record whether it copied the path from a host. */
 void checkout_adopt(const struct project *p, struct folder_sent *sent)
 {
@@ -173,10 +193,13 @@ void checkout_warn(const struct project *p, const struct objects *services)
 
         for (size_t i = 0; i < services->count; i++)
             mounted |= compose_mounts_volume(services->items[i]->service->spec, s->volume);
+        const struct stored it = { s->key, path_of(p, s), (char *)s->volume, .there = NULL };
+
         if (mounted && checkout_differs(p, s))
-            (void)fprintf(p->ctl->err,
-                          "Warning: this checkout's %s is not what was sent, and the cluster keeps "
-                          "its own data; run 'ctl compose up -d'\n",
-                          s->key);
+            (void)fprintf(
+                p->ctl->err,
+                "Warning: this checkout's %s is not what was sent, and the cluster keeps "
+                "its own data; run 'ctl compose up -d%s'\n",
+                s->key, stored_file_edits(&(struct storage){ .p = p, .services = services }, &it));
     }
 }

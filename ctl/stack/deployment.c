@@ -375,7 +375,7 @@ static int update_service(struct deployment *d, Skep__Service *there, Skep__Serv
         body.spec_version = before;
         spec->task->force_update =
             there->spec->task->force_update + (force || d->restarts || d->renews_volumes);
-        rc = service_send_update(ctl_context(c), &body, &after, e);
+        rc = deployment_send_update(c, there, &body, &after, e);
     }
     if (rc < 0)
         return err_wrap(e, rc, "failed to update service %s", spec->annotations->name);

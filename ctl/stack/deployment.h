@@ -60,6 +60,10 @@ int deployment_look(struct deployment *d, struct err *e) MUST_CHECK;
 int deployment_protect(const struct deployment *d, struct err *e) MUST_CHECK;
 /* deployment_order.c: gives the services of a protected project the order auto. */
 void deployment_choose_orders(struct deployment *d);
+/* Works like service_send_update(), but may name `shared` in the leader's notice of the order. */
+int deployment_send_update(struct ctl *c, const Skep__Service *there,
+                           const Skep__ServiceUpdateRequest *body, Skep__Service **ret,
+                           struct err *e) MUST_CHECK;
 /* Waits a few seconds at most until the agents have reported where the running tasks listen. */
 int deployment_await_ports(const struct deployment *d, struct err *e) MUST_CHECK;
 /* Returns the service of this name as it was before, or NULL. */
@@ -101,5 +105,10 @@ int deployment_check_start(const struct deployment *d, deployment_fn *deploy, co
                            struct err *e) MUST_CHECK;
 /* Refuses images without a digest while DOCKER_CONTENT_TRUST is set. Call it before any change. */
 int deployment_check_trust(const struct deployment *d, struct err *e) MUST_CHECK;
+/* regression.c: the first notes the checkout's commit, and asks if it lacks the deployed one. Call
+ * it before any build, which the next deployment would use. The second asks about failed images. */
+int regression_check_checkout(const struct deployment *d, const char *folder,
+                              struct err *e) MUST_CHECK;
+int regression_check_images(const struct deployment *d, struct err *e) MUST_CHECK;
 
 #endif

@@ -76,6 +76,12 @@ def describe(requests):
     return f'{len(failed)} of {len(requests)} requests failed from {clock(failed[0].began)} on ({results})'
 
 
+def summary(requests):
+    failed = failures(requests)
+    span = f', within {max(request.ended for request in failed) - failed[0].began:.1f} s' if failed else ''
+    return f'{len(failed)} of {len(requests)} requests failed{span}'
+
+
 def have_failed_for(requests, seconds, now):
     """Tells whether most requests have failed in each third of that time, and since. Later ones may still be open."""
     end = now - PATIENCE_S
@@ -137,6 +143,12 @@ def says_it_survives(what_if):
             and not any(service['TaskCounts']['Wait'] for service in what_if['Services'])
             and all(volume['Outcome'] != 'wait' for volume in what_if['Volumes'])
             and any(entrance['Outcome'] in ('move', 'stay') for entrance in what_if['Entrances']))
+
+
+def allows_second_writer(result):
+    """Judges a plain `up` of a protected project whose database has another name, and gets no yes."""
+    if result.status == 0 or '--remove-orphans' not in result.text:
+        return f'"{result}" should refuse a second writer and name the safe way, but ends with: {result.last_line}'
 
 
 def differs_from_plan(plan, before, after):
@@ -243,3 +255,23 @@ def differences(former, present):
     for line in difflib.ndiff(comparable(former.out), comparable(present.out)):
         if line[0] in '+-':
             yield f'standard output: {line}'
+
+
+def declined(result):
+    """Returns `checkout` or `image` if the team has said no to a question about that. This one is no rule."""
+    found = re.search(r'^\S+ is protected: (?:this (checkout) lacks|\S+ gets the (image) of)', result.text, re.M)
+    return found and result.status > 0 and (found[1] or found[2])
+
+
+def blames_checkout(result, has_commit):
+    found = re.search(r'this checkout lacks commit (\w+)', result.text)
+    if found and has_commit(found[1]):
+        return f'"{result}" says that the checkout lacks commit {found[1]}, which it has'
+
+
+def misses_checkout(result, at_terminal):
+    """Judges the deployment of a checkout that lacks a protected project's commit."""
+    if at_terminal and declined(result) != 'checkout':
+        return f'"{result}" does not ask about an older checkout'
+    if not at_terminal and not re.search('Warning: .*this checkout lacks', result.err):
+        return f'"{result}" does not warn of an older checkout'

@@ -46,6 +46,7 @@ class Steps:
         before = self.running_tasks()
         plan = self.laptop.run(*words, '--dry-run', '--format', 'json', folder=(checkout or self.main).folder)
         result = self.ctl(*words, checkout=checkout)
+        may_fail |= bool(judge.declined(result))
         if plan.status != 0 and result.status == 0:
             self.fail('promises', f'"{result}" has succeeded, but its dry run fails: {plan.last_line}')
         elif plan.status == 0 and result.status != 0 and not may_fail:
@@ -73,6 +74,11 @@ class Steps:
             result = self.ctl(*words, checkout=checkout, seconds=seconds)
         else:
             result = self.with_dry_run(*words, checkout=checkout, may_fail=not is_plain)
+        self.fail('code', judge.blames_checkout(result, checkout.has))
+        if about := judge.declined(result):
+            self.built = built if about == 'checkout' else self.built
+            scene.is_safe = True
+            return result
         was_given = scene.given
         self.give(files, is_certain=result.status == 0 and files.defect in GOOD)
         if 'Returning to revision' in result.text and 'has deployed the release again' not in result.text:
@@ -131,6 +137,22 @@ class Steps:
         self.main.commit(setting=next(self.numbers))
         self.deploy(self.main)
 
+    def do_edit_stored(self):
+        """Edits a file beside the data of a stored folder, and sends it as `up` advises."""
+        local, inside = self.app['stored'].split(':')
+        (self.main.folder / local).write_text(text := f'edit-{next(self.numbers)}\n')
+        self.main.commit()
+        advice = [words for words in judge.printed_commands(self.deploy(self.main).text) if '--send' in words]
+        self.scene.is_safe = False
+        if not advice:
+            return self.fail('advice', f'"up" names no command for the edit of {local}')
+        self.fail('advice', judge.refused(self.ctl(*advice[0], answer='y')))
+        if self.ctl('compose', 'exec', '-T', self.app['server'], 'cat', inside).text.strip() != text.strip():
+            self.fail('code', f'the edit of {local} has not arrived')
+        if '--send' in self.deploy(self.main).text:
+            self.fail('advice', f'"up" still advises to send {local}')
+        self.scene.is_safe = False
+
     def do_up(self):
         self.deploy(self.main)
 
@@ -168,6 +190,8 @@ class Steps:
         former, files, saved = self.deployed, checkout.files, self.visitors.acknowledged()
         given, tasks = self.scene.given, self.running_tasks()
         result = self.deploy(checkout, *options, seconds=180 * self.lab.patience)
+        if self.is_protected and files.database != former.database and files.volume == former.volume:
+            self.fail('promises', judge.allows_second_writer(result))
         if (files.database, files.volume) == (former.database, former.volume):
             return False
         self.scene.is_safe, self.scene.is_team_at_fault = False, True
@@ -184,7 +208,12 @@ class Steps:
         return False
 
     def do_older(self, behind, *options):
-        self.deploy_carelessly(self.main.clone(self.folder / 'colleague', int(behind)), *options)
+        checkout, first = self.main.clone(self.folder / 'colleague', int(behind)), len(self.commands)
+        latest = max(self.laptop.ask('stack', 'history', self.name), key=lambda row: int(row['Revision']))
+        is_behind = latest['Commit'] and not checkout.has(latest['Commit'][:8])
+        self.deploy_carelessly(checkout, *options)
+        if is_behind and self.is_protected and self.scene.is_alone:
+            self.fail('code', judge.misses_checkout(self.commands[first][1], 'terminal' in self.script.traits))
         self.scene.needs_correction |= self.deployed.defect != ''
 
     def do_rename(self, what, carelessly=''):
@@ -195,7 +224,8 @@ class Steps:
             if what == 'volume':
                 self.before_correction.append(lambda: self.main.commit(volume=former.volume))
         elif what == 'service':
-            self.deploy(self.main, '--remove-orphans', '--yes', seconds=180 * self.lab.patience)
+            result = self.deploy(self.main, '--remove-orphans', '--yes', seconds=180 * self.lab.patience)
+            self.fail('no harm', result.status != 0 and f"the manual's rename fails: {result.last_line}")
         else:  # as docs/how-to/rename.md says
             self.close()
             self.must('backup', 'export', f'{self.name}_{former.volume}', self.folder / f'{number}.tar')

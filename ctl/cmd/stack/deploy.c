@@ -4,7 +4,8 @@
 #include <libgen.h>
 #include <string.h>
 
-#include "ctl/ops/git.h"
+#include "ctl/compose/second_writer.h"
+#include "ctl/compose/wait.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/heading.h"
 #include "ctl/show/progress.h"
@@ -16,22 +17,34 @@
 #include "ctl/stack/release_wait.h"
 #include "ctl/watch/watch.h"
 
+static struct objects former_services(const struct deployment *d)
+{
+    struct objects former = { 0 };
+
+    for (size_t i = 0; i < d->there.count; i++) {
+        if (deployment_planned(d, service_name(d->there.items[i]->service)) == NULL)
+            LIST_ADD(&d->plan.stack.ctl->arena, former.count, former.items, d->there.items[i]);
+    }
+    return former;
+}
+
 static int prune(struct deployment *d, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
+    struct objects former = former_services(d), renamed = { 0 };
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && i < d->there.count; i++) {
-        const Skep__Service *service = d->there.items[i]->service;
+    for (size_t i = 0; rc == 0 && i < former.count; i++) {
+        const Skep__Service *service = former.items[i]->service;
 
-        if (deployment_planned(d, service_name(service)) != NULL)
-            continue;
         (void)fprintf(c->out, "Removing service %s\n", service_name(service));
         rc = service_send_remove(ctl_context(c), service->id, e);
         if (rc == -ERR_NOT_FOUND)
             rc = 0;
+        if (second_writer_find(d, service, true) != NULL && !client_is_dry(c->client))
+            LIST_ADD(&c->arena, renamed.count, renamed.items, former.items[i]);
     }
-    return rc;
+    return rc < 0 || renamed.count == 0 ? rc : wait_stopped(c, &renamed, UINT64_MAX, e);
 }
 
 static int make_service(struct deployment *d, Skep__ServiceSpec *spec, const char *resolve,
@@ -50,8 +63,10 @@ static int make(struct deployment *d, const void *resolve, struct err *e)
     /* The images of a protected stack are checked before its first change. */
     for (size_t i = 0; d->protects && i < d->plan.services.count; i++)
         (void)deployment_choose_image(d, resolve, d->plan.services.items[i]);
-    int rc = image_volumes_check(d, e);
+    int rc = regression_check_images(d, e);
 
+    if (rc == 0)
+        rc = image_volumes_check(d, e);
     if (rc == 0)
         rc = deployment_protect(d, e);
     if (rc == 0 && flags_bool(d->plan.stack.ctl->flags, "prune"))
@@ -87,7 +102,7 @@ static int await_mirrors(const struct deployment *d)
 }
 
 /* A script gets the lines of `docker stack deploy`, on both streams. */
-static void introduce(struct deployment *d)
+static int introduce(struct deployment *d, struct err *e)
 {
     struct ctl *c = d->plan.stack.ctl;
     struct strings files = { 0 };
@@ -95,9 +110,13 @@ static void introduce(struct deployment *d)
     d->tells_changes = c->err_terminal != NULL;
     if (d->tells_changes)
         heading_begin(c, "Stack", d->plan.stack.name, false);
-    if (parse_csv(&c->arena, flags_list_at(c->flags, "compose-file", 0), &files, NULL) == 0 &&
+    int rc = deployment_look(d, e);
+
+    if (rc == 0 &&
+        parse_csv(&c->arena, flags_list_at(c->flags, "compose-file", 0), &files, NULL) == 0 &&
         files.count > 0 && strcmp(files.items[0], "-") != 0)
-        c->commit = git_commit_of(&c->arena, dirname(files.items[0]));
+        rc = regression_check_checkout(d, dirname(files.items[0]), e);
+    return rc;
 }
 
 /* Ends a deployment whose services were awaited with this status. Returns the exit status. */
@@ -143,14 +162,16 @@ static int stack_deploy(struct ctl *c)
         return ctl_error(c, rc, &e);
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    introduce(&d);
-    rc = deployment_look(&d, &e);
+    d.images.stack = d.plan.stack.name;
+    rc = introduce(&d, &e);
     if (rc == 0) {
         stack_mirrors_leave_pinned(&d);
         rc = stack_mirrors_choose(&d, &e);
     }
     if (rc == 0 && !client_is_dry(c->client))
         rc = deployment_rehearse(&d, make, "never", &e);
+    if (rc == 0 && !client_is_dry(c->client) && !flags_bool(c->flags, "prune"))
+        rc = second_writer_confirm(&d, former_services(&d), "--prune", &e);
     if (rc == 0) {
         stack_mirrors_announce(&d);
         rc = make(&d, flags_string(c->flags, "resolve-image"), &e);
@@ -166,7 +187,7 @@ static int stack_deploy(struct ctl *c)
                                       .notices = &notices,
                                       .ref = d.plan.services.items[i]->annotations->name,
                                       .quiet = flags_bool(c->flags, "quiet"),
-                                      .changed_ms = changed_ms,
+                                      .changed_ms = changed_ms + release_trials_ms(&d),
                                       .timeout_ns = flags_duration(c->flags, "wait-timeout") };
         const Skep__Service *before = deployment_find(&d, o.ref);
 

@@ -86,6 +86,7 @@ struct life {
     enum intent intent;
     uint32_t omitted;      /* a bit for each act that this seed leaves out */
     uint64_t disturbed_ms; /* the last command or fault */
+    bool shares_files;     /* the volume of the service db is declared as plain files */
     bool is_joined;        /* see MIX_FIXED_SEEDS */
     bool has_accident, has_skew, checks_history;
     bool has_ring;   /* three services follow each other */
@@ -317,6 +318,8 @@ void mix_releases_event(struct life *l, const struct store_event *ev);
 /* Sends good and bad releases to a converged stack, and checks their verdicts. */
 void mix_releases_try(struct life *l);
 /* Sends and reports requests. Returns when the next ones are due. */
+/* Returns the share of the requests that the service answers. */
+double mix_share_served(struct life *l, const struct member *m);
 uint64_t mix_visitors_tick(struct life *l);
 
 void mix_backups_begin(struct life *l);

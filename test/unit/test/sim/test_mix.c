@@ -286,6 +286,11 @@ TEST(a_network_that_has_never_worked_anywhere_fails_no_release)
     ck_assert_str_eq(mix_run_unfit(73002206, NULL).broken, "");
 }
 
+TEST(a_copy_that_two_merged_records_list_is_pruned_once)
+{
+    ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
