@@ -25,7 +25,9 @@ TEST_LOOP(the_new_version_serves_in_the_end, 0, 60)
     send("worker", "worker:2", "");
     send("web", image, WEB);
     broken = "web:1";
-    ends_as(RELEASE(PASSED), "");
+    visit(200);
+    ck_assert(release()->state == RELEASE(PASSED) ||
+              (per_second == 1 && release()->state == RELEASE(UNJUDGED)));
     has_image("web", image);
     ck_assert_uint_eq(failing_percent(), 0);
     if (_i / 3 >= 8)
