@@ -684,7 +684,6 @@ static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest 
     const struct agent *ag = c->o.x->ag;
     size_t prefix = strlen(EXCHANGE_SERVICE_PATH);
     bool service = strncmp(r->path, EXCHANGE_SERVICE_PATH, prefix) == 0;
-    bool ports = strcmp(r->path, EXCHANGE_PORTS_PATH) == 0;
     bool check = strcmp(r->method, "POST") == 0 &&
                  strncmp(r->path, EXCHANGE_CHECK_PATH, strlen(EXCHANGE_CHECK_PATH)) == 0;
 
@@ -697,10 +696,8 @@ static bool answers_itself(struct exchange_call *c, const Skep__ExchangeRequest 
             exchange_end_pause(c->end, false);
         return true;
     }
-    if (service || ports || check ||
-        (c->o.socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0)) {
+    if (service || check || (c->o.socket != 0 && strcmp(r->path, EXCHANGE_OVERLAYS_PATH) == 0)) {
         int rc = service ? exchange_service(c->o.x, r->path + prefix, &c->body, &c->refused)
-                 : ports ? exchange_ports(&c->body, &c->refused)
                  : check
                      ? exchange_check(c->o.x, r->path + strlen(EXCHANGE_CHECK_PATH), &c->refused)
                      : exchange_overlays(c->o.x, &c->body, &c->refused);

@@ -1,12 +1,11 @@
 /* Tells `ctl why` what this host knows of a service: on which ports its tasks listen, and
  * what the name server and the balancer have for it. It also starts the tests of
- * agentd/networks/reach, and early health checks, and lists the host's own ports.
- * common/rpc/exchange_local.h describes the answers. */
+ * agentd/networks/reach, and early health checks. common/rpc/exchange_local.h describes the
+ * answers. */
 #include <arpa/inet.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "agentd/exchange/internal.h"
 #include "agentd/networks/core/tables.h"
@@ -15,7 +14,6 @@
 enum {
     TASKS_MAX = 3, /* the loop thread reads their sockets */
     LISTED_MAX = 6,
-    EPHEMERAL_PORT_MIN = 32768,
 };
 
 static void add_port(json_t *list, uint32_t port, bool tcp)
@@ -120,24 +118,6 @@ int exchange_service(const struct exchange *x, const char *ids, struct buf *to, 
     CLEANUP_FREE char *text = json_dumps(answer, JSON_COMPACT);
 
     json_decref(answer);
-    if (text == NULL || buf_append(to, text, strlen(text)) < 0)
-        return err_set(e, ERR_TOO_BIG, "the answer is too long");
-    return 0;
-}
-
-int exchange_ports(struct buf *to, struct err *e)
-{
-    CLEANUP_FREE struct sockets *s = xcalloc(1, sizeof(*s));
-    json_auto_t *ports = json_array();
-
-    if (!sockets_read_tcp(s, getpid()))
-        return err_set(e, ERR_IO, "cannot read the host's sockets");
-    for (uint32_t port = 1; port < EPHEMERAL_PORT_MIN; port++) {
-        if ((s->tcp[port] & ON_OTHERS) != 0)
-            (void)json_array_append_new(ports, json_integer(port));
-    }
-    CLEANUP_FREE char *text = json_dumps(ports, JSON_COMPACT);
-
     if (text == NULL || buf_append(to, text, strlen(text)) < 0)
         return err_set(e, ERR_TOO_BIG, "the answer is too long");
     return 0;

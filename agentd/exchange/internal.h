@@ -76,8 +76,6 @@ int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e) M
  */
 int exchange_service(const struct exchange *x, const char *ids, struct buf *to,
                      struct err *e) MUST_CHECK;
-/* Appends the answer for EXCHANGE_PORTS_PATH. */
-int exchange_ports(struct buf *to, struct err *e) MUST_CHECK;
 /* Carries out EXCHANGE_CHECK_PATH; ids is the rest of the path. */
 int exchange_check(const struct exchange *x, const char *ids, struct err *e) MUST_CHECK;
 /* Starts the test for EXCHANGE_REACH_PATH; rest is the rest of the path. Returns NULL with e set if

@@ -71,7 +71,6 @@ enum engine_read engine_route_reads(const char *method, const char *path)
         { "/networks/*", ENGINE_READ_CLUSTER },
         { "/skep/services/**", ENGINE_READ_CLUSTER },
         { "/skep/reach/**", ENGINE_READ_CLUSTER },
-        { "/skep/ports", ENGINE_READ_CLUSTER },
     };
 
     for (size_t i = 0; strcmp(method, "GET") == 0 && i < ARRAY_LEN(routes); i++) {

@@ -48,11 +48,24 @@ static bool writes_at(const Skep__ContainerSpec *c, const char *target)
     return false;
 }
 
-/* A copy keeps its data where its source does; a helper that writes dumps does not. */
-static bool keep_like_data(const Skep__ContainerSpec *x, const Skep__ContainerSpec *y)
+static bool same_words(char *const *a, size_t a_count, char *const *b, size_t b_count)
+{
+    bool same = a_count == b_count;
+
+    for (size_t i = 0; i < a_count && same; i++)
+        same = strcmp(a[i], b[i]) == 0;
+    return same;
+}
+
+/* A copy runs the command of its source, and keeps its data at the same path. A worker, or a helper
+ * that writes dumps, does not. */
+static bool run_alike(const Skep__ContainerSpec *x, const Skep__ContainerSpec *y)
 {
     bool found = false;
 
+    if (!same_words(x->command, x->n_command, y->command, y->n_command) ||
+        !same_words(x->args, x->n_args, y->args, y->n_args))
+        return false;
     for (size_t i = 0; i < x->n_mounts && !found; i++)
         found = writes_at(x, x->mounts[i]->target) && writes_at(y, x->mounts[i]->target);
     return found;
@@ -97,9 +110,11 @@ static bool settings_have(const Skep__ContainerSpec *c, const char *word)
 }
 
 /* Finds the name as the host in "db", "db:5432", "host=db" or "pg://me@db/shop", and not in a path,
- * a scheme or a longer name. */
+ * a scheme or a longer name. An HTTP address is that of an API, which a client calls. */
 static bool has_host(const char *value, const char *name)
 {
+    if (strcasestr(value, "http://") != NULL || strcasestr(value, "https://") != NULL)
+        return false;
     for (const char *at = value; name[0] != '\0' && (at = strstr(at, name)) != NULL; at++) {
         const char *end = at + strlen(name);
         bool begins = at == value || strchr("=@, ", at[-1]) != NULL ||
@@ -159,7 +174,7 @@ static bool joins(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     for (const char *const *link = links; *link != NULL && !found; link++)
         found = settings_have(c, *link) &&
                 (settings_have(c, other) || settings_have(b->task->container, *link));
-    return found || (keep_like_data(c, b->task->container) && points_to(a, b));
+    return found || (run_alike(c, b->task->container) && points_to(a, b));
 }
 
 enum kinship siblings_kinship(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)

@@ -31,9 +31,6 @@
 /* A POST to this path, followed by "SERVICE_ID/TASK_ID", starts early health checks whose pass
  * counts as a regular one. The answer is empty. */
 #define EXCHANGE_CHECK_PATH "/skep/checks/"
-/* At this path an agent answers with a JSON array of the TCP ports on which its host listens. It
- * leaves out loopback, and the ports that the kernel chooses. Agents up to 0.6.0 answer 404. */
-#define EXCHANGE_PORTS_PATH "/skep/ports"
 
 enum { EXCHANGE_FRAME_HEAD_BYTES = 4, EXCHANGE_FRAME_BYTES_MAX = 1 << 20 };
 

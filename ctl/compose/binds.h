@@ -20,8 +20,6 @@ struct binds_cluster {
     const char *taken_over_dir;
     bool one_off; /* the command is `run` */
     struct storage *storage;
-    /* host_ties_own_port(), or NULL if the hosts cannot be asked */
-    unsigned (*own_port)(struct ctl *c, const struct objects *nodes, const Skep__Node *node);
 };
 
 /* Adds the constraint key==value to a spec, and returns it. */

@@ -1,20 +1,14 @@
 #include "ctl/compose/host_ties.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/model/data.h"
-#include "common/model/level.h"
 #include "common/model/node.h"
 #include "common/model/service.h"
-#include "common/rpc/exchange_local.h"
-#include "ctl/client/engine.h"
 #include "ctl/compose/volumes.h"
 #include "ctl/show/heading.h"
 
 #define GATEWAY "host-gateway " /* an entry of `hosts` begins with the address */
-
-enum { CALL_MS = 3000, COMPARED_MAX = 8 /* other hosts */ };
 
 struct tier {
     struct ctl *c;
@@ -147,59 +141,6 @@ static const Skep__Node *choose_host(const struct tier *t, const Skep__ServiceSp
     return data != NULL && !node_is_drained(data) ? data : project_host(t);
 }
 
-/* ---- servers on a host ---- */
-
-static json_t *ports_of(struct ctl *c, const Skep__Node *n)
-{
-    const struct engine_request r = {
-        .node = n->id, .method = "GET", .path = EXCHANGE_PORTS_PATH, .limit_ms = CALL_MS
-    };
-    json_t *ports = NULL;
-
-    if (!node_takes_tasks(n) || n->description->feature_level < LEVEL_8)
-        return NULL;
-    return engine_json(c->client, &r, &ports, &(struct err){ 0 }) == 0 ? ports : NULL;
-}
-
-/* Knows the ports of docs/reference/networking.md that only some hosts have, and the page's. */
-static bool is_of_skep(const Skep__Node *n, json_int_t port)
-{
-    const char *colon = n->manager != NULL ? strrchr(n->manager->address, ':') : NULL;
-    long rpc = colon != NULL ? strtol(colon + 1, NULL, 10) : CLIENT_PORT;
-
-    return port == rpc || port == rpc + 1 || port == 2376 || port == 8377 ||
-           (port >= 4780 && port <= 4782) || (port >= 7800 && port <= 7899);
-}
-
-static bool lists_port(const json_t *ports, json_int_t port)
-{
-    for (size_t i = 0; i < json_array_size(ports); i++) {
-        if (json_integer_value(json_array_get(ports, i)) == port)
-            return true;
-    }
-    return false;
-}
-
-unsigned host_ties_own_port(struct ctl *c, const struct objects *nodes, const Skep__Node *node)
-{
-    json_auto_t *own = ports_of(c, node), *others = json_array();
-    size_t compared = 0;
-
-    for (size_t i = 0; own != NULL && i < nodes->count && compared < COMPARED_MAX; i++) {
-        const Skep__Node *n = nodes->items[i]->node;
-        json_auto_t *ports = strcmp(n->id, node->id) != 0 ? ports_of(c, n) : NULL;
-
-        compared += json_array_extend(others, ports) == 0;
-    }
-    for (size_t i = 0; compared > 0 && i < json_array_size(own); i++) {
-        json_int_t port = json_integer_value(json_array_get(own, i));
-
-        if (!is_of_skep(node, port) && !lists_port(others, port))
-            return (unsigned)port;
-    }
-    return 0;
-}
-
 /* ---- all ---- */
 
 static void tie(const struct tier *t, Skep__ServiceSpec *spec, const Skep__Node *node)
@@ -219,24 +160,16 @@ static void place_service(const struct tier *t, Skep__ServiceSpec *spec)
     const Skep__ServiceSpec *was = there != NULL ? there->spec : NULL;
     const char *name = compose_name(spec);
     const char *what = uses_host_network(spec) ? "the host's network" : "host-gateway";
-    const Skep__Node *node = choose_host(t, spec, was), *asked = t->cluster->asked;
-    /* A service that was deployed without a tie may run on any host by now, and must not be moved.
-     */
-    bool is_loose =
-        was != NULL && compose_label(was, BINDS_LABEL_NODE) == NULL && has_used_host(was);
-    bool spreads = service_has_several_replicas(spec);
-    unsigned port = 0;
+    /* Replicas that are on one host already may depend on a server there. */
+    bool stay_together = !uses_host_network(spec) && (t->cluster->taken_over != NULL ||
+                                                      (was != NULL && tied_node(t, was) != NULL));
 
     if (is_placed_by_file(t, spec))
         return;
-    /* Several replicas are meant to outlast a host, unless they may depend on a server there:
-     * because they are on it already, or because no other host has that server. */
-    if (spreads && !is_loose && !uses_host_network(spec)) {
-        spreads = t->cluster->taken_over == NULL && tied_node(t, was) == NULL;
-        if (spreads && node != NULL && t->cluster->own_port != NULL)
-            port = t->cluster->own_port(t->c, t->cluster->nodes, node);
-    }
-    if (is_loose || (spreads && port == 0)) {
+    /* Several replicas are meant to outlast a host. A service that was deployed without a tie may
+     * run on any host by now, and must not be moved. */
+    if ((service_has_several_replicas(spec) && !stay_together) ||
+        (was != NULL && compose_label(was, BINDS_LABEL_NODE) == NULL && has_used_host(was))) {
         if (t->cluster->nodes->count > 1)
             (void)fprintf(t->c->err,
                           "%s uses %s on whichever host it runs; to keep it on one, give it the "
@@ -244,14 +177,11 @@ static void place_service(const struct tier *t, Skep__ServiceSpec *spec)
                           name, what);
         return;
     }
+    const Skep__Node *node = choose_host(t, spec, was), *asked = t->cluster->asked;
+
     if (node == NULL)
         return;
     tie(t, spec, node);
-    if (port != 0)
-        what = arena_printf(&t->c->arena,
-                            "%s, and only that host has a server on port %u (max_replicas_per_node "
-                            "or a constraint spreads the replicas)",
-                            what, port);
     (void)fprintf(heading_note(t->c), "%s is bound to %s: it uses %s%s\n", name, node_name(node),
                   what,
                   asked != NULL && strcmp(asked->id, node->id) != 0

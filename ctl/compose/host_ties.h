@@ -8,8 +8,5 @@
 /* Changes the plan's services, and says for each where it stays, or why it is not tied. It refuses
  * nothing. Call it after binds_place(). */
 void host_ties_place(struct ctl *c, const struct binds_cluster *cluster, struct stack_plan *plan);
-/* Returns a TCP port on which the node's host has a server that the others lack, or 0. Hosts that
- * give no answer do not count. */
-unsigned host_ties_own_port(struct ctl *c, const struct objects *nodes, const Skep__Node *node);
 
 #endif

@@ -8,7 +8,6 @@
 #include "ctl/compose/binds.h"
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/ending.h"
-#include "ctl/compose/host_ties.h"
 #include "ctl/compose/one_off.h"
 #include "ctl/compose/second_writer.h"
 #include "ctl/compose/seed.h"
@@ -70,7 +69,6 @@ static int place_services(struct up *u, const Skep__Node *here, struct err *e)
                                            .tasks = &u->tasks,
                                            .volumes = &u->storage.volumes,
                                            .storage = &u->storage,
-                                           .own_port = host_ties_own_port,
                                            .here = here,
                                            .forwarded = here != NULL && !compose_runs_on(here),
                                            .asked = asked,

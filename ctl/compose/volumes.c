@@ -5,6 +5,8 @@
 #include "common/model/deleted_data.h"
 #include "common/model/service_name.h"
 #include "common/model/title.h"
+#include "ctl/client/role.h"
+#include "ctl/ops/protection.h"
 #include "ctl/ops/volume_remove.h"
 #include "ctl/ops/volume_view.h"
 
@@ -191,9 +193,39 @@ static const Skep__Service *other_user(const struct deployed *d, const struct ob
     return NULL;
 }
 
-/* Says which project that is down has data in v; NULL if none has. */
+/* The managers tell a deployer that every project but its own is unprotected. */
+static bool may_be_protected(struct ctl *c, const struct deployed *d, const char *project)
+{
+    const Skep__ProjectGetResponse *answer = NULL;
+
+    return project[0] != '\0' && strcmp(project, d->name) != 0 &&
+           (role_is_deployer(c->client) ||
+            protection_get(ctl_context(c), project, &answer, &(struct err){ 0 }) < 0 ||
+            answer->project != NULL);
+}
+
+/* The managers guard a volume only for its owner. A claim names a service, and each of its
+ * underscores may end the name of the project. */
+static bool may_have_protected_user(struct ctl *c, const struct deployed *d, const Skep__Volume *v)
+{
+    bool found = may_be_protected(c, d, v->stack);
+
+    for (size_t i = 0; i < v->n_claims && !found; i++) {
+        const char *service = v->claims[i]->service;
+
+        if (!is_of_other_project(c, d, v, service))
+            continue;
+        for (const char *at = service; !found && (at = strchr(at + 1, '_')) != NULL;)
+            found = may_be_protected(c, d,
+                                     arena_printf(&c->arena, "%.*s", (int)(at - service), service));
+    }
+    return found;
+}
+
+/* Says for which project that is down v is kept; NULL if for none. */
 static const char *former_user(struct ctl *c, const struct deployed *d,
-                               const struct objects *services, const Skep__Volume *v)
+                               const struct objects *services, const Skep__Volume *v,
+                               bool also_shared)
 {
     const char *name = v->spec->annotations->name, *user = NULL;
 
@@ -205,12 +237,16 @@ static const char *former_user(struct ctl *c, const struct deployed *d,
         if (objects_named(services, service) == NULL && is_of_other_project(c, d, v, service))
             user = arena_printf(&c->arena, "service %s, probably of another project", service);
     }
-    if (user == NULL)
+    if (user == NULL || (also_shared && !may_have_protected_user(c, d, v)))
         return NULL;
-    return arena_printf(
-        &c->arena, "it has the data of %s; 'ctl volume rm %s@%s' would delete that%s", user, name,
-        v->holder->hostname,
-        c->err_terminal != NULL ? ". With --shared-volumes, 'down -v' does not keep it" : "");
+    const char *remark = also_shared ? ". A project that has used it is protected, or may be"
+                         : c->err_terminal != NULL
+                             ? ". So would --shared-volumes, unless that project is protected"
+                             : "";
+
+    return arena_printf(&c->arena,
+                        "it has the data of %s; 'ctl volume rm %s@%s' would delete that%s", user,
+                        name, v->holder->hostname, remark);
 }
 
 /* Ends the project's claims, so that the `down -v` of the last user deletes the volume. */
@@ -276,7 +312,7 @@ int compose_remove_volumes(struct ctl *c, const struct deployed *d, bool only_an
         const char *name = v->spec->annotations->name, *host = v->holder->hostname;
         bool own = is_own(d, &names, v) && !volume_is_deleted(v);
         const Skep__Service *user = own ? other_user(d, &services, v) : NULL;
-        const char *why = own && !also_shared ? former_user(c, d, &services, v) : NULL;
+        const char *why = own ? former_user(c, d, &services, v, also_shared) : NULL;
 
         if (user != NULL) {
             (void)fprintf(c->err, "Keeping volume %s on %s: %s uses it\n", name, host,

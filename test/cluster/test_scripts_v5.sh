@@ -14,19 +14,17 @@ reached() { inside proxy "for i in \$(seq 30); do /bin/wget -qO- -T 3 http://$1/
 reaches_all() { [ "$(reached "$1")" = 3 ]; }
 
 dir=/run/v5/gateway
-put compose.yaml <<<"services: {web: {$idle, scale: 2, extra_hosts: ['host.docker.internal:host-gateway']}}"
-first=$(serve m1) second=$(serve w1)
-eventually 10 "m1 has a server" listens_on m1 7403
-eventually 10 "and so has w1" listens_on w1 7403
-check "replicas with host-gateway" compose up -d
-same "are spread over hosts that have the same servers" "m1 w1" "$(node_of web)"
-lab exec w1 kill "$second"
-check "a server ends" compose up -d
-same "which moves no replica" "m1 w1" "$(node_of web)"
+gateway() { put compose.yaml <<<"services: {web: {$idle, extra_hosts: ['host.docker.internal:host-gateway'], deploy: {replicas: 2, $1}}}"; }
+gateway ''
+server=$(serve m1)
+eventually 10 "only m1 has a server" listens_on m1 7403
+says "up names a constraint for replicas with host-gateway" 'constraint node.hostname==NAME' compose up -d
+same "and spreads them" "m1 w1" "$(node_of web)"
 check "down" compose down
-says "new replicas stay with the only server" "web is bound to m1: .* port 7403" compose up -d
-same "all of them" m1 "$(node_of web)"
-lab exec m1 kill "$first"
+gateway 'placement: {constraints: [node.hostname==m1]}'
+check "with the constraint" compose up -d
+same "they stay with the server" m1 "$(node_of web)"
+lab exec m1 kill "$server"
 prints_nothing "down is silent for cron" in_project sh -c 'ctl compose down >/dev/null'
 
 release() {
@@ -76,7 +74,21 @@ check "a protected project" compose -p kept -f compose.yaml -f protect.yaml up -
 says "that runs keeps its volume" 'Keeping volume testdata' run_pipeline --shared-volumes
 check "it goes down" compose -p kept down --yes
 check "another run uses its volume" compose -p two up -d --yes
-refuses "and may not delete it" 'kept is protected' compose -p two down -v --shared-volumes
+refuses "and may not delete it" 'Keeping volume testdata.* is protected' compose -p two down -v --shared-volumes
+
+dir=/run/v5/borrowed
+put compose.yaml <<<"{services: {db: {$idle, volumes: ['data:/data']}}, volumes: {data: {name: pgdata}}}"
+put protect.yaml <<<'x-skep: {protect: true}'
+check "a project creates a volume" compose -p old up -d
+check "and goes down" compose -p old down
+check "a protected one mounts it" compose -p my_shop -f compose.yaml -f protect.yaml up -d --yes
+check "writes" compose -p my_shop exec -T db sh -c 'echo orders >/data/rows'
+check "and goes down" compose -p my_shop down --yes
+refuses "the first may not delete it" 'Keeping volume pgdata.* is protected' compose -p old -f compose.yaml down -v --shared-volumes --yes
+refuses "nor at a second try" 'Keeping volume pgdata.* is protected' compose -p old -f compose.yaml down -v --shared-volumes --yes
+check "the protected one returns" compose -p my_shop -f compose.yaml -f protect.yaml up -d --yes
+same "to its data" orders "$(compose -p my_shop exec -T db cat /data/rows)"
+check "down" compose -p my_shop down --yes
 
 dir=/run/v5/proxy
 put compose.yaml <<YAML
@@ -108,4 +120,8 @@ check "down -v" compose down -v
 database 'interval: 1h, start_interval: 1s' 'UPSTREAM_HOST: db'
 check "with start_interval, up needs no regular check" compose up -d
 same "a copy that names its source gets another host" "m1 w1" "$(compose ps --format '{{.Node}}' | sort | xargs)"
+check "down -v" compose down -v
+database 'interval: 1h, start_interval: 1s' "API_URL: 'http://db:8000'"
+check "a client of an API" compose up -d
+same "stays with it" "$(node_of db)" "$(node_of copy)"
 finish

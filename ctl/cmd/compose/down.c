@@ -239,7 +239,7 @@ const struct cmd command_compose_down = {
     OPTIONS(FLAG_DRY_RUN,
             BOOL("remove-orphans", 0, "Also remove services that the Compose file does not define"),
             STR("rmi", 0, NULL, NULL, "Also remove images (\"all\", or \"local\" for those without a name in the file)", "local|all"),
-            BOOL("shared-volumes", 0, "With --volumes, also remove those that have the data of another project which is down"),
+            BOOL("shared-volumes", 0, "With --volumes, also remove those that have the data of another project which is down and not protected"),
             FLAG_TIMEOUT,
             BOOL("volumes", 'v', "Also remove the project's named and anonymous volumes, with their data"),
             FLAG_YES),

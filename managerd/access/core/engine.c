@@ -313,7 +313,6 @@ static const struct rule {
     { "GET",    "/skep/services/**",     check_service,   NULL, false },
     { "GET",    "/skep/reach/**",        check_service,   NULL, false },
     { "POST",   "/skep/checks/**",       check_service,   NULL, false },
-    { "GET",    "/skep/ports",           NULL,            NULL, false }, /* its containers reach them */
     { "GET",    "/version",              NULL,            NULL, false },
 };
 /* clang-format on */

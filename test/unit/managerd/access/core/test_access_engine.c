@@ -159,7 +159,6 @@ static const struct {
     { NO, NO, "DELETE", "/volumes/shop_data", "" },
     { YES, YES, "GET", "/skep/services/shop_web/", "" },
     { NO, YES, "GET", "/skep/services/shop_x_db/", "" },
-    { YES, YES, "GET", "/skep/ports", "" },
 };
 
 TEST(each_role_has_its_calls)
