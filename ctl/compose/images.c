@@ -14,6 +14,7 @@ struct chosen_image {
     struct cluster_image image; /* without a reference: the cluster has none of this name */
     const struct image *pulled; /* if set, the name stands for this image of a registry */
     bool compared;              /* `local` was compared with the images of the other nodes */
+    bool passed_over;           /* see is_local_outdone() */
     bool used;
     bool replicated;
 };
@@ -74,9 +75,10 @@ static int look_up(struct image_choice *c, const char *name, struct chosen_image
         x->pulled = pulled;
     if (strchr(name, '@') == NULL)
         x->local = local_image_find(ctl, c->here, name, x->image.record);
-    if (x->local != NULL && x->image.record != NULL &&
-        local_image_replaces_record(x->local, x->image.record) &&
-        is_local_outdone(ctl_context(ctl), x))
+    x->passed_over = x->local != NULL && x->image.record != NULL &&
+                     local_image_replaces_record(x->local, x->image.record) &&
+                     is_local_outdone(ctl_context(ctl), x);
+    if (x->passed_over)
         x->local = NULL;
     /* A pull of 0.3.0 has no time, but its record has one. */
     if (x->local != NULL && x->pulled != NULL &&
@@ -177,6 +179,7 @@ static int build(struct image_choice *c, const struct project_service *source,
 {
     x->pulled = NULL;
     x->local = NULL;
+    x->passed_over = false;
     return build_service(&c->builder, source, &x->image, e);
 }
 
@@ -280,6 +283,25 @@ static void pin(struct image_choice *c, Skep__ServiceSpec *spec, struct chosen_i
     }
 }
 
+/* A `docker build` that yields another project's image from the cache looks just like the name that
+ * that project has left. So scripts get the warning too, in one line for all images. */
+static void warn_passed_over(struct image_choice *c)
+{
+    struct ctl *ctl = c->project->ctl;
+    struct strings names = { 0 };
+
+    for (struct chosen_image *x = c->first; x != NULL; x = x->next) {
+        if (x->passed_over && x->pulled == NULL)
+            strings_add(&ctl->arena, &names, x->name);
+        x->passed_over = false;
+    }
+    if (names.count > 0)
+        (void)fprintf(ctl->err,
+                      "Warning: this host's %s is not used, as another project has built it; "
+                      "'up --build' or 'ctl image push' overrides that\n",
+                      strings_join(&ctl->arena, &names, ", "));
+}
+
 int images_choose(struct image_choice *c, struct err *e)
 {
     const struct stack_plan *plan = &c->deployment->plan;
@@ -300,6 +322,8 @@ int images_choose(struct image_choice *c, struct err *e)
     /* Pinning comes last, so that services with one image get the same version. */
     for (size_t i = 0; rc == 0 && i < plan->services.count; i++)
         pin(c, plan->services.items[i], chosen[i]);
+    if (rc == 0)
+        warn_passed_over(c);
     return rc < 0 ? rc : pulled_write(&c->pulled, e);
 }
 
@@ -309,6 +333,7 @@ int images_find_built(struct image_choice *c, const char *name, struct cluster_i
     struct chosen_image *x = NULL;
     int rc = look_up(c, name, &x, e);
 
+    warn_passed_over(c);
     if (rc == 0 && x->local != NULL &&
         (x->pulled != NULL || x->image.record == NULL ||
          local_image_replaces_record(x->local, x->image.record)))

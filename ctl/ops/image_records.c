@@ -196,18 +196,25 @@ static bool remove_copy(struct context *c, const struct image_copy *copy)
 }
 
 /* A build leaves its name on the engine. Once its record is gone, `up` would take it for an image
- * that was made by hand, and deploy it in place of another project's build. */
+ * that was made by hand, and deploy it in place of another project's build. A name that was only
+ * ever pushed is the user's own tag. */
 static void remove_name(struct context *c, struct image_copy copy,
-                        const struct image_inventory *pruned)
+                        const struct image_inventory *remaining)
 {
-    for (size_t i = 0; i < pruned->image_count; i++) {
-        const Skep__Image *m = pruned->images[i], *other = NULL;
+    char tag[IMAGE_LOCAL_BYTES_MAX];
 
-        copy.tag = m->name;
-        if (m->n_projects > 0 && !m->pushed && strings_has(copy.names, m->name) &&
-            strcmp(image_name_hex(m->reference), copy.hex) == 0 &&
-            image_records_find(c, NULL, m->name, &other, NULL) == 0)
-            (void)remove_copy(c, &copy);
+    for (size_t i = 0; i < remaining->image_count; i++) {
+        const Skep__Image *m = remaining->images[i];
+
+        if (!strings_has(copy.names, m->name) || (m->pushed && m->n_projects == 0))
+            continue;
+        image_name_local(image_name_reference(c->arena, m->name, copy.hex), tag);
+        if (strcmp(tag, copy.tag) == 0) {
+            struct image_copy named = copy;
+
+            named.tag = m->name;
+            (void)remove_copy(c, &named);
+        }
     }
 }
 
@@ -242,8 +249,10 @@ int images_prune(struct context *c, bool all, const struct strings *names,
             LIST_ADD(c->arena, ret->image_count, ret->images, before.images[i]);
     }
     for (size_t i = 0; i < before.copy_count; i++) {
-        remove_name(c, *before.copies[i], ret);
-        if (!strings_has(&kept, before.copies[i]->hex) && remove_copy(c, before.copies[i]))
+        if (strings_has(&kept, before.copies[i]->hex))
+            continue;
+        remove_name(c, *before.copies[i], &after);
+        if (remove_copy(c, before.copies[i]))
             LIST_ADD(c->arena, ret->copy_count, ret->copies, before.copies[i]);
     }
     return 0;

@@ -30,7 +30,7 @@ gets "the identical build counts as its own" shop two
 check "down" compose shop down
 builds try four
 builds try five
-check "a prune" ctl image prune
+check "a prune" ctl image prune -f
 gets "its build outlasts down, further builds and a prune" shop two
 gets "the other project has its own" try five
 says "run uses it" '^two' compose shop run --rm -T app cat /version
@@ -44,16 +44,22 @@ check "the engine forgets the name" lab docker m1 rmi $image
 says "the registry has got the project's own build" '^six' lab docker m1 run --rm --network none $image cat /version
 check "the engine forgets it again" lab docker m1 rmi $image
 
+builds try earlier
+earlier=$(lab docker m1 image inspect -f '{{.Id}}' $image)
 builds try eight
+check "the name stays on the earlier build, as if another node had built since" lab docker m1 tag "$earlier" $image
 check "the other project goes" compose try down
-check "with its images" ctl image prune --all
+check "with its images" ctl image prune -f --all
 gets "the name that its build left on the engine is not taken" shop six
 
 builds try nine
+says "up says that it passes over the engine's image" "^Warning: .*$image.*up --build.*ctl image push" compose shop up -d
 check "down" compose shop down
 check "a stack of that name" in_dir ctl stack deploy --detach=false -c compose.yaml shop
 says "has the project's build" '^six' ctl exec shop_app.1 cat /version
 check "it goes" ctl stack rm --detach=false shop
+
+says_not "up --build passes over nothing" "image push" compose shop up -d --build
 
 source_is by-hand
 check "an image is pushed by hand" eval "in_dir docker build -q -t $image . && in_dir ctl image push $image"

@@ -163,18 +163,24 @@ static int check_build(struct call *c, struct err *e)
     return 0;
 }
 
-/* Finds the deployer's image that has this tag on the engines. */
+/* Finds the deployer's image that has this tag on the engines. Another project may have built the
+ * same since, and then access_check_image() refuses to tag it. */
 static const Skep__Image *own_image(const struct call *c, const char *tag)
 {
     const struct store *s = c->who->store;
+    const Skep__Image *shared = NULL;
     char local[IMAGE_LOCAL_BYTES_MAX];
 
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
         image_name_local(m->reference, local);
-        if (strcmp(local, tag) == 0 && is_own(c, m->stack))
+        if (strcmp(local, tag) != 0)
+            continue;
+        if (is_own(c, m->stack))
             return m;
+        for (size_t i = 0; i < m->n_projects; i++)
+            shared = is_own(c, m->projects[i]) ? m : shared;
     }
-    return NULL;
+    return shared;
 }
 
 /* A whole id cannot be guessed. The deployer has it from one of its containers. */

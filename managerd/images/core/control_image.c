@@ -1,16 +1,18 @@
 /* Records the images that operators build in the cluster or push into it, and removes the records
  * that nothing needs. The images themselves are on the engines. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/model/image_name.h"
 #include "common/text_list.h"
 #include "managerd/model/control.h"
 #include "managerd/model/image_use.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/validation/image_ref.h"
 #include "managerd/store/revisions.h"
 
 enum { IMAGES_MAX = 2000, KEEPERS_MAX = 8, PLATFORM_BYTES_MAX = 64, STACK_BYTES_MAX = 255 };
-enum { PROJECTS_MAX = 64 };
+enum { IDLE_PROJECTS_MAX = 5 };
 
 static int check(const struct control_env *env, const Skep__Image *m, struct err *e)
 {
@@ -45,12 +47,23 @@ static const Skep__Image *find(const struct store *s, const Skep__Image *like)
     return m;
 }
 
-/* Beyond the limit, only projects that have services are remembered. */
-static void add_project(const struct control_env *env, Skep__Image *m, char *project)
+/* Of the unprotected projects without services, only the first few are remembered, and counted in
+ * *idle. Otherwise each short-lived project of a CI would keep an image for ever. */
+static void add_project(const struct control_env *env, Skep__Image *m, char *project, size_t *idle)
 {
+    const struct store *s = env->core->store;
+
     if (project[0] != '\0' && !text_list_has(m->projects, m->n_projects, project) &&
-        (m->n_projects < PROJECTS_MAX || revisions_of_stack(env->core->store, project) != NULL))
+        (revisions_of_stack(s, project) != NULL || protected_project(s, project) != NULL ||
+         (*idle)++ < IDLE_PROJECTS_MAX))
         LIST_ADD(env->arena, m->n_projects, m->projects, project);
+}
+
+static int compare_newest_first(const void *a, const void *b)
+{
+    const Skep__Image *x = *(const Skep__Image *const *)a, *y = *(const Skep__Image *const *)b;
+
+    return (x->tagged_at < y->tagged_at) - (x->tagged_at > y->tagged_at);
 }
 
 /* Makes `image` the version of the project that has built it, in place of another one. Without a
@@ -62,20 +75,28 @@ static void supersede(const struct control_env *env, Skep__Image *image, char *b
     const struct store *s = env->core->store;
     const Skep__Image *old = find(s, image), *latest = image_current(s, image->name);
     const struct image_digests needed = image_digests_needed(s, env->arena);
+    const Skep__Image **versions =
+        arena_array(env->arena, store_count(s, SKEP__KIND__KIND_IMAGE) + 1, sizeof(Skep__Image *));
+    size_t count = 0, idle = 0;
 
-    image->n_projects = 0;
-    add_project(env, image, builder);
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if (strcmp(m->name, image->name) != 0)
-            continue;
+        if (strcmp(m->name, image->name) == 0)
+            versions[count++] = m;
+    }
+    qsort(versions, count, sizeof(Skep__Image *), compare_newest_first);
+    image->n_projects = 0;
+    add_project(env, image, builder, &idle);
+    for (size_t k = 0; k < count; k++) {
+        const Skep__Image *m = versions[k];
         Skep__Image rest = *m, *heir = m == old || builder[0] == '\0' ? image : &rest;
 
         rest.n_projects = 0;
         for (size_t i = 0; i < m->n_projects; i++)
-            add_project(env, strcmp(m->projects[i], builder) == 0 ? image : heir, m->projects[i]);
+            add_project(env, strcmp(m->projects[i], builder) == 0 ? image : heir, m->projects[i],
+                        &idle);
         /* A build from below feature level 8 has only its stack. */
         if (m->n_projects == 0 && !m->pushed && (m == latest || builder[0] == '\0'))
-            add_project(env, strcmp(m->stack, builder) == 0 ? image : heir, m->stack);
+            add_project(env, strcmp(m->stack, builder) == 0 ? image : heir, m->stack, &idle);
         if (old == NULL && m != latest && rest.n_projects == 0 &&
             !image_digests_have(&needed, image_name_hex(m->reference)))
             store_tx_remove(tx, SKEP__KIND__KIND_IMAGE, m->id, m->meta->version);

@@ -176,6 +176,23 @@ TEST(each_role_has_its_calls)
     fixture_deinit(&f);
 }
 
+TEST(an_image_that_another_project_has_built_again_can_be_fetched_but_not_tagged)
+{
+    begin();
+    Skep__Image *m = fixture_edit(&f, SKEP__KIND__KIND_IMAGE, "shop-web");
+
+    spec_set_all(&m->base, &f.arena, "stack=try projects[0]=try projects[1]=shop");
+    ck_assert_int_eq(fixture_update(&f, m), 0);
+    ck_assert_int_eq(open_as(grants, "GET", "/images/skep.internal/shop-web:" HEX "/json", ""),
+                     YES);
+    ck_assert_int_eq(
+        open_as(grants, "POST", IMAGE_FETCH_PATH "skep.internal/shop-web:latest@sha256:" HEX, ""),
+        YES);
+    ck_assert_int_eq(
+        open_as(grants, "POST", "/images/$/tag?repo=skep.internal/shop-web&tag=" HEX, ""), NO);
+    fixture_deinit(&f);
+}
+
 TEST(the_agent_gets_only_what_was_checked)
 {
     begin();

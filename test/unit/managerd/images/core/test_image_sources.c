@@ -5,13 +5,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/message.h"
+#include "common/model/compose_rules.h"
 #include "common/model/image_name.h"
 #include "common/model/task_features.h"
 #include "managerd/model/control.h"
 #include "managerd/model/image_use.h"
+#include "managerd/model/protected.h"
 #include "managerd/store/levels.h"
 #include "managerd/tasks/core/dispatcher/images.h"
 #include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 #define HEX(c) c c c c c c c c c c c c c c c c
@@ -226,8 +230,41 @@ TEST(projects_without_services_are_forgotten_beyond_a_limit)
 {
     for (int i = 0; i < 100; i++)
         ck_assert_int_eq(put_for(arena_printf(&f.arena, "review%d", i), V1, 0), 0);
-    ck_assert_uint_eq(image_first(f.s)->n_projects, 64);
+    ck_assert_uint_eq(image_first(f.s)->n_projects, 5);
     ck_assert_str_eq(image_first(f.s)->projects[0], "review99");
+}
+
+static const char *version(int n)
+{
+    return arena_printf(&f.arena, "skep.internal/app:1@sha256:%064d", n);
+}
+
+TEST(only_the_newest_builds_of_projects_without_services_stay)
+{
+    Skep__Service *web = fixture_service(&f, "web", "shop_web", 1);
+    Skep__Project *bank = MESSAGE_NEW(&f.arena, project);
+    Skep__Cluster *cluster = fixture_cluster(&f, "c");
+
+    cluster->feature_level = LEVEL_8;
+    ck_assert_int_eq(fixture_add(&f, cluster), 0);
+    web->spec = spec_service(&f.arena, "shop_web",
+                             "replicated.replicas=1 annotations.labels[0].key=" STACK_LABEL
+                             " annotations.labels[0].value=shop");
+    ck_assert_int_eq(fixture_add(&f, web), 0);
+    bank->id = fixture_str(&f, protected_id("bank").s);
+    bank->name = fixture_str(&f, "bank");
+    ck_assert_int_eq(fixture_add(&f, bank), 0);
+    ck_assert_int_eq(put_for("shop", V1, 0), 0);
+    ck_assert_int_eq(put_for("bank", V2, 0), 0);
+    for (int i = 0; i < 30; i++)
+        ck_assert_int_eq(put_for(arena_printf(&f.arena, "pr%d", i), version(i), 0), 0);
+    ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_IMAGE), 2 + 5);
+    ck_assert_str_eq(projects_of(V1), "shop");
+    ck_assert_str_eq(projects_of(V2), "bank");
+    for (int i = 25; i < 30; i++)
+        ck_assert_str_eq(projects_of(version(i)), arena_printf(&f.arena, "pr%d", i));
+    ck_assert_int_eq(put(V3, 0), 0);
+    ck_assert_str_eq(projects_of(V3), "pr29 pr28 pr27 pr26 pr25 bank shop");
 }
 
 /* In the second case its former node was removed. */
