@@ -216,12 +216,13 @@ void release_pause(const struct release_look *l, const struct release_member *m,
     status.started_at = l->env->wall_ns;
     if (service.update_status != NULL)
         status = *service.update_status;
-    /* After a trial, too few former replicas may be left. */
+    /* After a trial, too few former replicas may be left. Only failed requests justify the risk
+     * that they are overloaded, or that a migration has broken them. */
     status.awaits_verdict =
         status.state != SKEP__UPDATE_STATUS__STATE__COMPLETED &&
         !service_has_one_replica(service.spec) &&
         !text_list_has(l->release->cleared, l->release->n_cleared, service.id) &&
-        (l->release->n_failed_routes > 0 || release_member_failure(l, m, 0) != NULL);
+        l->release->n_failed_routes > 0;
     if (status.awaits_verdict && level_of_cluster(l->env->store) >= LEVEL_8)
         release_note(l, arena_printf(l->arena, "Any former replicas of %s get its requests.",
                                      object_name(&service.base)));

@@ -112,7 +112,34 @@ TEST(a_crash_at_the_start_leaves_the_former_replica)
     send("web", "crash-1:3", SITE);
     ends_as(RELEASE(FAILED), "failed");
     ck_assert_uint_eq(replicas_of("web:2"), 1);
-    ck_assert(world_service(w, "web")->update_status->awaits_verdict);
+}
+
+/* The former replicas are few, and a migration may have broken them. */
+TEST(a_crash_does_not_take_the_requests_from_new_replicas_that_answer)
+{
+    const char *spec = SITE " replicated.replicas=4 update.parallelism=3";
+    unsigned count;
+
+    per_second = 1;
+    open_site(spec);
+    send("web", "web:3", spec);
+    await_trial();
+    ck_assert(world_task_end(w, serving("web:3", &count)->id, SKEP__TASK_STATE__TASK_FAILED));
+    ends_as(RELEASE(FAILED), "a new task");
+    ck_assert_uint_eq(replicas_of("web:2"), 1);
+    broken = "web:2";
+    ck_assert_uint_le(failing_percent(), 34);
+}
+
+TEST(a_rejected_release_goes_through_without_the_protection)
+{
+    open_site(SITE);
+    send("web", "bad:3", SITE);
+    ends_as(RELEASE(FAILED), "requests");
+    protect(false);
+    send("web", "bad:3", SITE);
+    ck_assert_uint_eq(complete(), 0);
+    ck_assert_uint_eq(replicas_of("web:2"), 0);
 }
 
 TEST_LOOP(a_trial_lasts_as_long_as_the_requests_need, 0, 4)
