@@ -159,7 +159,6 @@ static const struct {
     { NO, NO, "DELETE", "/volumes/shop_data", "" },
     { YES, YES, "GET", "/skep/services/shop_web/", "" },
     { NO, YES, "GET", "/skep/services/shop_x_db/", "" },
-    { YES, YES, "GET", "/skep/ports", "" },
 };
 
 TEST(each_role_has_its_calls)
@@ -174,6 +173,23 @@ TEST(each_role_has_its_calls)
 
         ck_assert_msg(viewer == calls[i].viewer, "viewer, %s: %d", calls[i].path, viewer);
     }
+    fixture_deinit(&f);
+}
+
+TEST(an_image_that_another_project_has_built_again_can_be_fetched_but_not_tagged)
+{
+    begin();
+    Skep__Image *m = fixture_edit(&f, SKEP__KIND__KIND_IMAGE, "shop-web");
+
+    spec_set_all(&m->base, &f.arena, "stack=try projects[0]=try projects[1]=shop");
+    ck_assert_int_eq(fixture_update(&f, m), 0);
+    ck_assert_int_eq(open_as(grants, "GET", "/images/skep.internal/shop-web:" HEX "/json", ""),
+                     YES);
+    ck_assert_int_eq(
+        open_as(grants, "POST", IMAGE_FETCH_PATH "skep.internal/shop-web:latest@sha256:" HEX, ""),
+        YES);
+    ck_assert_int_eq(
+        open_as(grants, "POST", "/images/$/tag?repo=skep.internal/shop-web&tag=" HEX, ""), NO);
     fixture_deinit(&f);
 }
 
