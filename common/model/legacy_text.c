@@ -255,8 +255,3 @@ bool legacy_excuses(const char *detail, Skep__Symptom symptom)
     }
     return false;
 }
-
-bool legacy_says_stops_first(const char *warning)
-{
-    return fnmatch("Service * stops each task before its successor starts: *", warning, 0) == 0;
-}

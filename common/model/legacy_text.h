@@ -32,7 +32,5 @@ void legacy_awaited_names(const char *text, char *ret_service, size_t size,
 Skep__Symptom legacy_symptom(Skep__HostCheck__Kind kind, const char *text);
 /* Tells whether the detail of a passing check lists the symptom. */
 bool legacy_excuses(const char *detail, Skep__Symptom symptom);
-/* Tells whether a warning of an update says that the service stops first. Warnings have no code. */
-bool legacy_says_stops_first(const char *warning);
 
 #endif

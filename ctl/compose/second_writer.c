@@ -7,13 +7,14 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/show/consent.h"
 
-static bool writes_to(const Skep__Service *s, const Skep__Mount *m)
+static bool writes_to(const Skep__Service *s, const Skep__Mount *m, bool skip_shared)
 {
     for (size_t i = 0; s != NULL && i < s->spec->task->container->n_mounts; i++) {
         const Skep__Mount *o = s->spec->task->container->mounts[i];
         size_t common = MIN(strlen(m->volume_subpath), strlen(o->volume_subpath));
 
-        if (!o->read_only && !o->volume_shared && strcmp(m->source, o->source) == 0 &&
+        if (!o->read_only && !(skip_shared && o->volume_shared) &&
+            strcmp(m->source, o->source) == 0 &&
             strncmp(m->volume_subpath, o->volume_subpath, common) == 0)
             return s->run_state == SKEP__RUN_STATE__RUN_ACTIVE;
     }
@@ -29,10 +30,10 @@ const char *second_writer_find(const struct deployment *d, const Skep__Service *
         for (size_t k = 0; k < spec->task->container->n_mounts; k++) {
             const Skep__Mount *m = spec->task->container->mounts[k];
 
-            if (!m->read_only && !m->volume_shared && m->source[0] != '\0' &&
-                !mount_is_engine_socket(m) && !bind_path_is_system(m->source) &&
-                strstr(m->source, ".Service.") == NULL && writes_to(former, m) &&
-                !(only_new && writes_to(deployment_find(d, spec->annotations->name), m)))
+            if (!m->read_only && m->source[0] != '\0' && !mount_is_engine_socket(m) &&
+                !bind_path_is_system(m->source) && strstr(m->source, ".Service.") == NULL &&
+                writes_to(former, m, m->volume_shared) &&
+                !(only_new && writes_to(deployment_find(d, spec->annotations->name), m, false)))
                 return arena_printf(&d->plan.stack.ctl->arena,
                                     "%s and the former service %s both write to %s",
                                     compose_name(spec), compose_name(former->spec), m->source);

@@ -60,7 +60,7 @@ int deployment_look(struct deployment *d, struct err *e) MUST_CHECK;
 int deployment_protect(const struct deployment *d, struct err *e) MUST_CHECK;
 /* deployment_order.c: gives the services of a protected project the order auto. */
 void deployment_choose_orders(struct deployment *d);
-/* Works like service_send_update(), but may name `shared` in the leader's notice of the order. */
+/* Works like service_send_update(), but may suggest `shared` at a terminal. */
 int deployment_send_update(struct ctl *c, const Skep__Service *there,
                            const Skep__ServiceUpdateRequest *body, Skep__Service **ret,
                            struct err *e) MUST_CHECK;

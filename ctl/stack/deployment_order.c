@@ -3,12 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/assert.h"
-#include "common/mem.h"
 #include "common/message.h"
 #include "common/model/bind_rules.h"
 #include "common/model/compose_rules.h"
-#include "common/model/legacy_text.h"
+#include "common/model/requests.h"
 #include "common/model/service.h"
 #include "common/model/shared_files.h"
 #include "common/model/task.h"
@@ -74,7 +72,7 @@ int deployment_await_ports(const struct deployment *d, struct err *e)
     return rc;
 }
 
-/* Reads an image's name or a path. This only withholds a hint, so a rough match is enough. */
+/* Reads a name or a path. This only withholds a hint, so a rough match is enough. */
 static bool names_database(const char *text)
 {
     static const char *const patterns[] = {
@@ -82,7 +80,7 @@ static bool names_database(const char *text)
         "*percona*",    "*mssql*",         "*mongo*",      "*redis*",    "*valkey*",
         "*etcd*",       "*elasticsearch*", "*opensearch*", "*rabbitmq*", "*kafka*",
         "*clickhouse*", "*influxdb*",      "*cassandra*",  "*couchdb*",  "*sqlite*",
-        "*/db",
+        "*neo4j*",      "*cockroach*",     "*db",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(patterns); i++) {
@@ -98,19 +96,28 @@ static struct strings undeclared_paths(struct arena *a, const Skep__Service *the
 {
     const Skep__ContainerSpec *k = spec->task->container;
     struct strings paths = { 0 };
-    bool helps = !names_database(k->image);
+    const char *last = strrchr(k->image, '/') != NULL ? strrchr(k->image, '/') : k->image;
+    const int untagged = (int)(last + strcspn(last, ":@") - k->image);
+    bool helps = !names_database(arena_printf(a, "%.*s", untagged, k->image)) &&
+                 !names_database(spec->annotations->name);
+    /* In a stack, only a named volume keeps the new task with the files of the old one. */
+    const bool project = compose_rules_apply(spec);
 
     for (size_t i = 0; i < k->n_mounts; i++) {
         const Skep__Mount *m = k->mounts[i];
 
         if (m->type == SKEP__MOUNT__TYPE__TMPFS || m->read_only || m->volume_shared)
             continue;
-        helps &= m->type != SKEP__MOUNT__TYPE__BIND || bind_data_path(a, spec, m) != NULL;
+        if (m->type == SKEP__MOUNT__TYPE__BIND)
+            helps &= project && bind_data_path(a, spec, m) != NULL;
+        else
+            helps &= project || m->source[0] != '\0';
         strings_add(a, &paths, m->target);
     }
     for (size_t i = 0; i < there->n_volumes; i++) {
         const char *path = there->volumes[i]->target;
 
+        helps &= project;
         if (shared_files_mount(spec, "", path) == NULL && !strings_has(&paths, path))
             strings_add(a, &paths, path);
     }
@@ -119,35 +126,40 @@ static struct strings undeclared_paths(struct arena *a, const Skep__Service *the
     return helps ? paths : (struct strings){ 0 };
 }
 
+static bool gets_requests(struct ctl *c, const Skep__Service *s, const Skep__ServiceSpec *spec)
+{
+    struct objects tasks = { 0 };
+    struct err ignored = { 0 }; /* the update has succeeded, and only a hint is at stake */
+    bool gets = service_gets_requests(spec, NULL);
+
+    if (!gets && tasks_of_services(ctl_context(c), &s->id, 1, &tasks, &ignored) < 0)
+        return false;
+    for (size_t i = 0; i < tasks.count; i++)
+        gets |= service_gets_requests(spec, tasks.items[i]->task);
+    return gets;
+}
+
 int deployment_send_update(struct ctl *c, const Skep__Service *there,
                            const Skep__ServiceUpdateRequest *body, Skep__Service **ret,
                            struct err *e)
 {
-    const struct strings paths = undeclared_paths(&c->arena, there, body->spec);
-    struct context *context = ctl_context(c);
-    FILE *out = context->warnings;
-    CLEANUP_FREE char *text = NULL;
-    size_t size = 0;
+    int rc = service_send_update(ctl_context(c), body, ret, e);
 
-    if (c->err_terminal == NULL || paths.count == 0)
-        return service_send_update(context, body, ret, e);
-    context->warnings = open_memstream(&text, &size);
-    ASSERT(context->warnings != NULL);
-    int rc = service_send_update(context, body, ret, e);
+    if (rc < 0 || c->err_terminal == NULL || body->restart)
+        return rc;
+    const Skep__ServiceSpec *spec = *ret != NULL ? (*ret)->spec : body->spec;
 
-    (void)fclose(context->warnings);
-    context->warnings = out;
-    for (char *rest = text; rest != NULL && rest[0] != '\0';) {
-        const char *line = strsep(&rest, "\n");
+    if (spec->update == NULL || spec->update->order != SKEP__UPDATE_ORDER__ORDER_AUTO ||
+        service_specs_agree(there->spec, spec))
+        return rc;
+    const struct strings paths = undeclared_paths(&c->arena, there, spec);
 
-        if (legacy_says_stops_first(line))
-            line = arena_printf(&c->arena,
-                                "%s. If there are only plain files in %s, and no database such as "
-                                "SQLite, give %s \"x-skep: {shared: true}\"",
-                                line,
-                                terminal_line(&c->arena, strings_join(&c->arena, &paths, " and ")),
-                                paths.count > 1 ? "each a mount with" : "that mount");
-        (void)fprintf(out, "%s\n", line);
-    }
+    if (paths.count > 0 && gets_requests(c, there, spec))
+        (void)fprintf(ctl_context(c)->warnings,
+                      "If %s keeps only plain files in %s (no database, not even SQLite), give %s "
+                      "\"x-skep: {shared: true}\"\n",
+                      spec->annotations->name,
+                      terminal_line(&c->arena, strings_join(&c->arena, &paths, " and ")),
+                      paths.count > 1 ? "each a mount with" : "that mount");
     return rc;
 }

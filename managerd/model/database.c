@@ -156,6 +156,9 @@ static struct server server_of(struct arena *a, const Skep__ServiceSpec *spec, u
     const Skep__Mount *m = mount_of(c, data_path(a, c, false), &rest);
     const char *storage = m != NULL && !m->read_only ? storage_of(a, m, slot) : "";
 
+    /* With `shared`, the tasks of an update would meet even on an anonymous volume. */
+    if (m != NULL && m->volume_shared && storage[0] == '\0')
+        storage = spec->annotations->name;
     if (m == NULL || storage[0] == '\0')
         return s;
     s.mount = m;

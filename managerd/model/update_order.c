@@ -4,6 +4,7 @@
 
 #include "common/model/node.h"
 #include "common/model/requests.h"
+#include "common/model/service.h"
 #include "common/model/shared_files.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/spec.h"
@@ -95,13 +96,17 @@ const char *update_order_obstacle(struct arena *a, const struct store *s,
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL && why == NULL;
          t = store_iter_next(&it)) {
         const Skep__Revision *r = task_has_ended(t) ? NULL : store_task_revision(s, t);
-        const char *path =
-            shared_files_lacking(service->spec, t->status->volumes, t->status->n_volumes);
 
-        if (r != NULL && path != NULL)
+        if (r == NULL)
+            continue;
+        /* An earlier revision cannot declare what a later one has put there. */
+        const Skep__ServiceSpec *declares = service_in_rollback(service) ? r->spec : service->spec;
+        const char *path = shared_files_lacking(declares, t->status->volumes, t->status->n_volumes);
+
+        if (path != NULL)
             why = arena_printf(a, "it has a volume at %.200s", path);
-        else if (r != NULL)
-            why = obstacle_in(a, s, r->spec, service->spec);
+        else
+            why = obstacle_in(a, s, r->spec, declares);
     }
     if (why != NULL)
         return why;

@@ -37,7 +37,7 @@ services:
       - uploads:/www/uploads
       - {type: bind, source: ./media, target: /media, x-skep: {shared: $SHARED}}
       - {type: volume, target: /cache, x-skep: {shared: $SHARED}}
-  db: {image: busybox, pull_policy: never, stop_signal: KILL, command: sleep $DB, volumes: ["db:/var/lib/mysql"]}
+  db: {image: busybox, pull_policy: never, stop_signal: KILL, command: sleep $DB, ports: ["3306:3306"], volumes: ["db:/var/lib/mysql"]}
 volumes:
   db:
   uploads: {x-skep: {shared: $SHARED}}
@@ -49,8 +49,9 @@ check "the project starts" compose up -d --store ./media || finish
 eventually 30 "it answers" answers 1
 settings 2 false 3601
 out=$(at_terminal up -d)
-says "a terminal names the key" 'app_web stops .* only plain files in .*/media.*shared: true' echo "$out"
-says "but not for a database" 'app_db stops .* write to /var/lib/mysql$' echo "$out"
+says "a terminal names the key" 'If app_web keeps only plain files in .*/media.*shared: true' echo "$out"
+says "the database stops first too" 'app_db stops .* write to /var/lib/mysql$' echo "$out"
+says_not "but gets no hint" 'If app_db keeps' echo "$out"
 
 load_start site client 10.77.0.11:8080
 settings 3 true 3601

@@ -95,7 +95,7 @@ int writers_check(const struct control_env *env, const Skep__Service *old,
 
     if (data != NULL && data->volume_shared)
         return err_set(e, ERR_INVALID,
-                       "%.60s has PostgreSQL's data; shared is only for plain files", data->source);
+                       "%.60s has PostgreSQL's data; shared is only for plain files", data->target);
     if (replicas_of(service) == 0 || database_mount(service->spec) == NULL)
         return 0;
     int rc = check_replicas(old, service, e);

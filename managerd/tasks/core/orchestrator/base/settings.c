@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/service.h"
 #include "common/model/service_ports.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/update_order.h"
@@ -111,12 +112,39 @@ static void read_revision(struct pass *p, const Skep__Service *view)
     p->stops_first |= writer_stops_first(p->env->store, view);
 }
 
+static bool declares_shared(const Skep__ServiceSpec *spec)
+{
+    const Skep__ContainerSpec *c = spec->task->container;
+
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        if (c->mounts[i]->volume_shared)
+            return true;
+    }
+    return false;
+}
+
+/* The revision that a rollback returns to cannot declare what a later one has put there. */
+static void read_revisions_left(struct pass *p)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const Skep__Revision *r = task_has_ended(t) ? NULL : store_task_revision(p->env->store, t);
+
+        if (r != NULL && t->spec_version != p->service->meta->spec_version)
+            read_revision(p, service_at_revision(p, r));
+    }
+}
+
 void settings_read(struct pass *p)
 {
     uint64_t current = p->service->meta->spec_version, last = current;
     struct store_iter it;
 
     read_revision(p, p->service);
+    if (service_in_rollback(p->service) && declares_shared(p->service->spec))
+        read_revisions_left(p);
     p->auto_starts_first =
         settings_of_update(p)->order == SKEP__UPDATE_ORDER__ORDER_AUTO &&
         update_order_starts_first(p->env->store, p->service, settings_of_update(p));

@@ -84,12 +84,40 @@ TEST(a_move_takes_both_tasks_of_an_update_along)
     ck_assert_uint_eq(count_running(), 1);
 }
 
-TEST(postgresql_cannot_be_declared)
+TEST_LOOP(a_rollback_to_the_key_stops_the_version_that_has_withdrawn_it, 0, 2)
+{
+    const char *order = _i == 0 ? "" : FIRST;
+    Skep__ServiceUpdateRequest back = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+
+    deploy("slow-5:2", arena_printf(&arena, SHARED "%s", order));
+    protect(false);
+    send("web", "web:3", arena_printf(&arena, PLAIN "%s", order));
+    visit(60);
+    back.id = world_service(w, "web")->id;
+    back.rollback = true;
+    ck_assert_int_eq(world_change(w, control_service_update, &back.base), 0);
+    for (int i = 0; i < 600; i++) {
+        struct store_iter it;
+        size_t started = 0;
+
+        world_run_ms(w, 100);
+        for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, "web")->id, &it);
+             t != NULL; t = store_iter_next(&it))
+            started += !task_has_ended(t) && task_state(t) >= SKEP__TASK_STATE__TASK_STARTING;
+        ck_assert_uint_le(started, 1);
+    }
+    has_image("web", "slow-5:2");
+    ck_assert_uint_eq(count_running(), 1);
+}
+
+TEST_LOOP(postgresql_cannot_be_declared, 0, 2)
 {
     Skep__ServiceSpec *spec =
         spec_service(&arena, "db",
                      "task.container.image=postgres:17" DATA "pg" M "[0].volume_shared=true" M
                      "[0].target=/var/lib/postgresql/data");
 
+    if (_i == 1)
+        spec->task->container->mounts[0]->source = (char *)"";
     refused(world_service_create(w, spec), "only for plain files");
 }
