@@ -93,7 +93,7 @@
 #define FLAG_EITHER_TIMEOUT STR("timeout", 't', "seconds", NULL, "Kill containers that have not stopped after this time", NULL)
 #define FLAG_WAIT_TIMEOUT SECONDS("wait-timeout", 0, "Stop waiting for the services after this time, and exit with 1")
 #define FLAG_BUILD BOOL("build", 0, "Build images even if the cluster has them")
-#define FLAG_SEND LIST("send", 0, "path", "Replace a stored folder or file, or one file in such a folder, by the local content; the former data stays until 'ctl volume prune', except that of such a file", NULL)
+#define FLAG_SEND LIST("send", 0, "path", "Replace a stored folder or file, or one file in such a folder, by the local content; the former data stays until 'ctl volume prune', and that of such a file in ~/.skep-replaced", NULL)
 #define FLAG_NODE STR("node", 0, NULL, NULL, "Node for the project's writable folders (default: where they are; new ones stay on this host, or go into volumes if it is not a node or they have a mirror)", "@node")
 #define FLAG_PULL                                                                                  \
     STR("pull", 0, NULL, "policy", "When to look for a newer image (\"always\", \"missing\", \"never\", or the file's \"policy\")", \

@@ -139,12 +139,12 @@ void checkout_note(const struct project *p, bool copied, struct folder_sent *sen
     sent->checkout = copied ? p->dir : "";
 }
 
-/* The checkout may have fetched data that others lack. A folder for data stays one. */
+/* It may hold what containers wrote, so it is data from now on. The plus prevents its adoption. */
 void checkout_settle(const struct project *p, struct folder_sent *sent)
 {
-    if (sent->content[0] != '\0')
-        checkout_note(p, true, sent);
-    sent->digest = checkout_digest(&p->ctl->arena, path_of(p, sent));
+    sent->content = sent->files = "";
+    sent->digest =
+        arena_printf(&p->ctl->arena, "+%s", checkout_digest(&p->ctl->arena, path_of(p, sent)));
 }
 
 /* That release did not record whether it copied the path from a host. */
@@ -152,7 +152,8 @@ void checkout_adopt(const struct project *p, struct folder_sent *sent)
 {
     const char *path = path_of(p, sent);
 
-    if (has_content(path) && content_digest(path, FOLDER_VOLUME_FILE).text[0] != '\0')
+    if (sent->digest[0] != '+' && has_content(path) &&
+        content_digest(path, FOLDER_VOLUME_FILE).text[0] != '\0')
         checkout_note(p, true, sent);
 }
 
@@ -164,7 +165,7 @@ bool checkout_differs(const struct project *p, const struct folder_sent *sent)
         return false;
     if (sent->content[0] != '\0')
         return strcmp(sent->content, content_digest(path, FOLDER_VOLUME_FILE).text) != 0;
-    return strcmp(sent->digest, checkout_digest(&p->ctl->arena, path)) != 0;
+    return strstr(sent->digest, checkout_digest(&p->ctl->arena, path)) == NULL;
 }
 
 const char *checkout_why_no_edit(const struct project *p, const struct folder_sent *sent)

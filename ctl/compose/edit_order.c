@@ -115,7 +115,7 @@ void edit_order(const struct seeding *s, struct stored *it)
     const struct needs n = needs_of(s, it);
 
     /* --send is carried out in any case, but after a migration that does not need it. */
-    if (it->sends) {
+    if (it->sends || it->files.count > 0) {
         it->late =
             s->deployed != NULL && n.complete.count > 0 && !n.shared && !n.unready && !n.absent;
         return;

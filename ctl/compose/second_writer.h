@@ -6,7 +6,7 @@
 #include "ctl/stack/deployment.h"
 
 /* Returns a clause such as "a and the former service b both write to v", or NULL. `only_new` skips
- * services that run on that data already, as a site does whose cron job has left the file. */
+ * services that had the mount, unless they are stopped and have its image and command. */
 const char *second_writer_find(const struct deployment *d, const Skep__Service *former,
                                bool only_new);
 /* Gets a protected project's yes to new ones. `safe_way` is the option that removes `former`. */

@@ -459,6 +459,24 @@ static void record_uses(const struct seeding *s, struct folder_sent *sent)
         sent->uses = uses;
 }
 
+/* Its services stop first, because many write their settings when they end. */
+static int send_files(const struct seeding *s, struct stored *it, struct objects *stopped,
+                      struct err *e)
+{
+    struct storage *st = s->storage;
+    struct folder_sent *sent = folder_record_add_sent(&st->record, it->key);
+    int rc = stored_file_send(st, it, true, e);
+
+    hold_signals();
+    if (rc < 0 || (rc = stop_users(s, it, stopped, e)) < 0 ||
+        (rc = stored_file_send(st, it, false, e)) < 0)
+        return rc;
+    it->replaced = true;
+    if (stored_file_edits(st, it)[0] == '\0')
+        checkout_settle(st->p, sent);
+    return 0;
+}
+
 static int send_one(const struct seeding *s, struct stored *it, const Skep__PlanResponse *plan,
                     struct objects *stopped, struct err *e)
 {
@@ -468,6 +486,8 @@ static int send_one(const struct seeding *s, struct stored *it, const Skep__Plan
     const char *node_id = NULL;
     int rc = 0;
 
+    if (it->files.count > 0)
+        return send_files(s, it, stopped, e);
     if (it->edited)
         hold_signals();
     if (needs_filling(it))
@@ -510,24 +530,6 @@ static int send_one(const struct seeding *s, struct stored *it, const Skep__Plan
     return caught != 0 ? err_set(e, ERR_CANCELED, "interrupted") : 0;
 }
 
-/* Its services stop first, because many write their settings when they end. */
-static int send_files(const struct seeding *s, struct stored *it, struct objects *stopped,
-                      struct err *e)
-{
-    struct storage *st = s->storage;
-    struct folder_sent *sent = folder_record_add_sent(&st->record, it->key);
-    int rc = stored_file_send(st, it, true, e);
-
-    hold_signals();
-    if (rc < 0 || (rc = stop_users(s, it, stopped, e)) < 0 ||
-        (rc = stored_file_send(st, it, false, e)) < 0)
-        return rc;
-    it->replaced = true;
-    if (stored_file_edits(st, it)[0] == '\0')
-        checkout_settle(st->p, sent);
-    return 0;
-}
-
 /* Tells whether a restore or a failover may have undone the last edit. */
 static bool may_have_gone_back(const struct storage *st, const struct stored *it,
                                const struct folder_sent *sent)
@@ -541,8 +543,6 @@ static int seed_one(const struct seeding *s, struct stored *it, const Skep__Plan
     struct storage *st = s->storage;
     struct ctl *c = st->p->ctl;
 
-    if (it->files.count > 0 && !client_is_dry(c->client))
-        return send_files(s, it, stopped, e);
     if (it->there != NULL && !needs_filling(it) && it->files.count == 0) {
         struct folder_sent *known = folder_record_add_sent(&st->record, it->key);
 
@@ -552,7 +552,7 @@ static int seed_one(const struct seeding *s, struct stored *it, const Skep__Plan
                  cluster_need_level(ctl_context(c), LEVEL_7, "", NULL) == 0)
             checkout_adopt(st->p, known);
     }
-    if (it->edited || (it->sends && it->there != NULL && it->tie == NULL))
+    if (it->edited || it->files.count > 0 || (it->sends && it->there != NULL && it->tie == NULL))
         edit_order(s, it);
     if ((needs_filling(it) || it->files.count > 0) && client_is_dry(c->client)) {
         (void)fprintf(c->err, "%s would be copied into the volume %s%s\n",
@@ -627,7 +627,7 @@ void seed_tell_failure(const struct storage *st)
             (void)fprintf(st->p->ctl->err,
                           "The edit of %s was not sent; %s sends it once the "
                           "dependencies of its services are ready\n",
-                          it->key, it->sends ? "the same command" : "'ctl compose up -d'");
+                          it->key, it->edited ? "'ctl compose up -d'" : "the same command");
         else if (it->replaced)
             (void)fprintf(st->p->ctl->err,
                           "%s keeps what was sent, even after a rollback; to undo an edit, take it "

@@ -83,7 +83,7 @@ int send_confirm(const struct storage *st, const struct stored *it, const char *
     char *risk = arena_printf(
         a, "%s is protected: this replaces %s, with whatever containers have written there; %s",
         st->p->name, it->sends ? it->key : strings_join(a, &it->files, ", "),
-        it->sends ? "'ctl volume failover' can bring that back" : "only a backup keeps that");
+        it->sends ? "'ctl volume failover' can bring that back" : "~/.skep-replaced keeps a copy");
     bool unchanged =
         digest != NULL && sent != NULL && digest[0] != '\0' && strcmp(digest, sent->content) == 0;
 

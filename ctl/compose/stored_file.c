@@ -1,12 +1,16 @@
 #include "ctl/compose/stored_file.h"
 
+#include <errno.h>
 #include <fts.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/buf.h"
+#include "common/fd.h"
+#include "common/folder.h"
 #include "common/model/bind_rules.h"
 #include "ctl/compose/containers.h"
 #include "ctl/parse/shell_quote.h"
@@ -90,6 +94,21 @@ static int fetch(const struct storage *st, const struct stored *it, const char *
     return err_set(e, ERR_NOT_FOUND, "the volume has no small file there; use 'ctl compose cp'");
 }
 
+/* A copy beside the file might be served or included, and one in the checkout be committed. */
+static int keep_former(struct ctl *c, const char *key, const struct file *f, struct err *e)
+{
+    const char *dir = arena_printf(&c->arena, "%s/.skep-replaced", getenv("HOME") ?: ".");
+    char *path = arena_printf(&c->arena, "%s%s.XXXXXX", dir, strrchr(key, '/'));
+    int rc = folder_make(dir, 0700, e);
+    CLEANUP_CLOSE int fd = rc == 0 ? mkstemp(path) : -1;
+
+    if (fd < 0 || !fd_write_all(fd, f->header + 1, strtoul(f->header->size, NULL, 8)) ||
+        fsync(fd) < 0)
+        return rc < 0 ? rc : err_errno(e, errno, "write %s", path);
+    (void)fprintf(c->err, "The former content of %s is in %s\n", key, path);
+    return 0;
+}
+
 /* Sends the archive back with the local content, so that all else about the file stays. */
 static int put(struct ctl *c, struct file *f, struct err *e)
 {
@@ -125,7 +144,8 @@ int stored_file_send(const struct storage *st, const struct stored *it, bool che
         struct file f = { .local = &local, .archive = &archive };
         int rc = fetch(st, it, bind_path_below(key, it->key), &f, e);
 
-        if (rc < 0 || (!check_only && (rc = put(st->p->ctl, &f, e)) < 0))
+        if (rc < 0 || (!check_only && ((rc = keep_former(st->p->ctl, key, &f, e)) < 0 ||
+                                       (rc = put(st->p->ctl, &f, e)) < 0)))
             return err_wrap(e, rc, "%.60s was not sent", key);
         if (!check_only)
             (void)fprintf(st->p->ctl->out, "Sent %s to its volume\n", key);
@@ -166,6 +186,9 @@ const char *stored_file_edits(const struct storage *st, const struct stored *it)
             continue;
         if (options.count == ADVISED_MAX || strlen(buf_str(f.local)) < f.local->size)
             return "";
+        /* A fresh clone makes the placeholder of a database newer than the database. */
+        if (f.local->size == 0 || memchr(f.header + 1, 0, strtoul(f.header->size, NULL, 8)) != NULL)
+            continue;
         strings_add(
             a, &options,
             arena_printf(a, " --send %s", shell_quote(a, arena_printf(a, "%s%s", it->key, below))));

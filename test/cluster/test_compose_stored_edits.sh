@@ -6,7 +6,7 @@
 . "$(dirname "$0")/lib/test.sh"
 manager=$(host_address m1)
 lab exec m1 sh -c 'ctl user create ci --role deployer --stack site -o /run/ci >/dev/null && tar -C /run -c ci' | lab exec client tar -C /run -x
-laptop() { lab exec client sh -c "mkdir -p /run/site && cd /run/site && $1"; }
+laptop() { lab exec client env HOME=/run sh -c "mkdir -p /run/site && cd /run/site && $1"; }
 compose() { laptop "timeout 120 ctl --identity /run/ci --host $manager compose $* </dev/null 2>&1"; }
 seen() { compose exec -T web cat "$@" | xargs; }
 
@@ -96,10 +96,18 @@ laptop 'echo false >sql/run; echo v2 >src/code'
 refuses "an edited migration runs again" 'mig did not complete' compose up -d
 refuses "its failure holds back the code" 'edit of ./src was not sent' compose up -d
 refuses "also with --send" 'edit of ./src was not sent' compose up -d --send ./src
+refuses "and with --send of one file" 'edit of ./src was not sent; the same command' compose up -d --send ./src/code
 same "and the former code runs" v1 "$(seen /src/code)"
 laptop 'echo true >sql/run'
 says "a stop of all replicas is named" 'All replicas of web.*:ro' compose up -d
 same "the code follows the migration" v2 "$(seen /src/code)"
+laptop 'echo v22 >src/code'
+check "and so does one file" compose up -d --send ./src/code
+same "which arrives" v22 "$(seen /src/code)"
+laptop 'echo broken >src/code'
+says "that folder is data now" "Warning: .*a container may have written" compose up -d
+laptop 'echo v2 >src/code'
+check "until all of it is sent" compose up -d --send ./src
 laptop 'echo broken >src/code'
 refuses "a broken edit fails" 'src keeps what was sent' compose up -d
 laptop 'echo v2 >src/code; sed -i "s|./sql:/sql|&, ./src:/src|" compose.yaml'
@@ -145,7 +153,13 @@ says "and so does restart" "$advice" compose restart
 says "a dry run names it" 'äpp.ini would be copied' compose up -d --dry-run --send gitea/conf/äpp.ini
 says "a script is warned, and goes on" 'Warning: site is protected: this replaces ./gitea/conf/äpp.ini' compose up -d --send ./gitea/conf/äpp.ini
 same "only its content has changed" "second 1 2 1000:1001:640" "$(inside 'cd /data; cat conf/* rows; stat -c %u:%g:%a conf/*' | xargs)"
+same "the former content is kept" first "$(laptop 'cat ~/.skep-replaced/äpp.ini.*')"
 says_not "the advice has ended" Warning compose up -d
+same "what containers wrote does not count as sent" null "$(ctl config inspect site.mounts | jq '.[0].Spec.Data | @base64d | fromjson | .[] | select(.Path == "./gitea").Content')"
+inside 'echo 1 >/data/db.json; head -c 9 /dev/zero >/data/db.bin'
+laptop 'sleep 1; : >gitea/db.json; echo seed >gitea/db.bin'
+says_not "no placeholder of a database is advised" 'send ./gitea/db' compose up -d
+laptop 'rm gitea/db.*'
 edit broken
 compose up -d --wait-timeout 5 --send ./gitea/conf/äpp.ini >/dev/null
 eventually 30 "the service crashes on that file" eval 'ctl service ps site_web | grep Failed'

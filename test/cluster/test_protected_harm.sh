@@ -62,6 +62,7 @@ x-writer: &writer
   deploy: {placement: {constraints: [node.hostname==m1]}}
 services:
   redis: *writer
+  web: {image: busybox, init: true, command: sleep 999}
 volumes: {jobs: }
 YAML
 rename() { in_project sed -i "s/^  $1:/  $2:/" compose.yaml; }
@@ -79,11 +80,21 @@ check "the manual's way needs one yes" answer y "$(commands docs/how-to/rename.m
 eventually 10 "and the former service had stopped" was_alone chat_queue
 check "a stack is pruned" deploy --prune --yes --detach
 eventually 30 "and its former service had stopped too" was_alone talk_queue
+check "the rename is rolled back" ctl stack rollback --yes --detach talk
+eventually 30 "and the managers wait for the removed service" was_alone talk_redis
+check "the former service is scaled to zero" ctl service scale -d talk_redis=0
+eventually 30 "which makes a rename safe" deploy --detach
 in_project sed -i 's/^  queue:.*/&\n  cron: *writer/' compose.yaml
 check "the file's own services may share a volume" compose create
 check "and run" compose start
 in_project sed -i '/^  cron:/d' compose.yaml
 says "one that leaves the file is no new writer" "Warning: queue and the former service cron" compose create
+check "the file's service stops" compose stop queue
+refuses "a stopped twin of the orphan is a new writer" "chat is protected: .*both write" compose up -d
+in_project sed -i 's/sleep 999/sleep 998/' compose.yaml
+check "it gets a command of its own" compose up -d --yes
+check "stops again" compose stop queue
+check "and then starts without a yes" compose up -d
 rename queue third
 check "a yes allows a second writer" compose create --yes
 finish

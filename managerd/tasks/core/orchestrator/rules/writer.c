@@ -8,6 +8,8 @@
  * DEVIATION: SwarmKit has no such guarantee. */
 #include <string.h>
 
+#include "common/model/bind_rules.h"
+#include "common/model/compose_rules.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
 enum { FORMER_SERVICE_POLL_MS = 250 };
@@ -41,28 +43,51 @@ static bool slot_is_taken(struct pass *p, const char *service_id, const struct s
     return false;
 }
 
-static bool is_former_service(const struct pass *p, const char *service_id)
+static bool writes_data(const Skep__Mount *m)
 {
-    const struct store *store = p->env->store;
-    struct store_iter it;
-
-    if (store_service(store, service_id) != NULL)
-        return false;
-    const Skep__Task *t = store_service_tasks(store, service_id, &it);
-    const Skep__Revision *r = t != NULL ? store_task_revision(store, t) : NULL;
-
-    return r != NULL &&
-           strcmp(r->spec->annotations->name, p->service->spec->annotations->name) == 0;
+    return !m->read_only && !m->volume_shared && m->source[0] != '\0' &&
+           !mount_is_engine_socket(m) && !bind_path_is_system(m->source);
 }
 
-/* After `stack rm` and `stack deploy`, a removed service of the same name may still be stopping.
- * Its tasks' events do not cause a pass over this service, hence the timer. */
+static bool share_data(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
+{
+    const char *stack = compose_label(a, STACK_LABEL), *other = compose_label(b, STACK_LABEL);
+    const Skep__ContainerSpec *x = a->task->container, *y = b->task->container;
+    bool shared = false;
+
+    for (size_t i = 0; i < x->n_mounts; i++) {
+        for (size_t k = 0; writes_data(x->mounts[i]) && k < y->n_mounts; k++)
+            shared |= writes_data(y->mounts[k]) &&
+                      strcmp(x->mounts[i]->source, y->mounts[k]->source) == 0;
+    }
+    return shared && stack != NULL && other != NULL && strcmp(stack, other) == 0;
+}
+
+static bool is_in_the_way(struct pass *p, const char *removed_id, const struct slot *s)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(p->env->store, removed_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const Skep__Revision *r = store_task_revision(p->env->store, t);
+
+        if (r != NULL &&
+            strcmp(r->spec->annotations->name, p->service->spec->annotations->name) == 0)
+            return p->single_writer && slot_is_taken(p, removed_id, s);
+        if (r != NULL && share_data(r->spec, p->service->spec) && may_run(p, t))
+            return true;
+    }
+    return false;
+}
+
+/* A removed service may still be stopping, after `stack rm` and `stack deploy`, a rename or its
+ * rollback. Its tasks' events do not cause a pass over this service, hence the timer. */
 static bool former_service_runs(struct pass *p, const struct slot *s)
 {
     for (struct tree_node *n = tree_first(&p->o->services); n != NULL; n = tree_next(n)) {
         const char *id = CONTAINER_OF(n, struct watched, by_id)->id;
 
-        if (is_former_service(p, id) && slot_is_taken(p, id, s)) {
+        if (store_service(p->env->store, id) == NULL && is_in_the_way(p, id, s)) {
             p->wake_ms = MIN(p->wake_ms, p->env->now_ms + FORMER_SERVICE_POLL_MS);
             return true;
         }
@@ -73,6 +98,8 @@ static bool former_service_runs(struct pass *p, const struct slot *s)
 bool writer_must_wait(struct pass *p, const struct slot *s)
 {
     /* The tasks of a global slot share a host, whose agent starts one after the other. */
-    return p->single_writer && s->node_id == NULL &&
-           (slot_is_taken(p, p->service_id, s) || former_service_runs(p, s));
+    return s->node_id == NULL &&
+           ((p->single_writer && slot_is_taken(p, p->service_id, s)) ||
+            ((p->single_writer || share_data(p->service->spec, p->service->spec)) &&
+             former_service_runs(p, s)));
 }
