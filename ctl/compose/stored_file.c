@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fts.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -95,16 +96,22 @@ static int fetch(const struct storage *st, const struct stored *it, const char *
 }
 
 /* A copy beside the file might be served or included, and one in the checkout be committed. */
-static int keep_former(struct ctl *c, const char *key, const struct file *f, struct err *e)
+static int keep_former(struct ctl *c, const char *key, const struct file *f, bool check_only,
+                       struct err *e)
 {
-    const char *dir = arena_printf(&c->arena, "%s/.skep-replaced", getenv("HOME") ?: ".");
+    const struct passwd *user = getpwuid(getuid());
+    const char *home = getenv("HOME") ?: user != NULL ? user->pw_dir : "/nonexistent";
+    const char *dir = arena_printf(&c->arena, "%s/.skep-replaced", home);
     char *path = arena_printf(&c->arena, "%s%s.XXXXXX", dir, strrchr(key, '/'));
     int rc = folder_make(dir, 0700, e);
-    CLEANUP_CLOSE int fd = rc == 0 ? mkstemp(path) : -1;
+
+    if (rc < 0 || check_only)
+        return rc;
+    CLEANUP_CLOSE int fd = mkstemp(path);
 
     if (fd < 0 || !fd_write_all(fd, f->header + 1, strtoul(f->header->size, NULL, 8)) ||
         fsync(fd) < 0)
-        return rc < 0 ? rc : err_errno(e, errno, "write %s", path);
+        return err_errno(e, errno, "write %s", path);
     (void)fprintf(c->err, "The former content of %s is in %s\n", key, path);
     return 0;
 }
@@ -144,8 +151,8 @@ int stored_file_send(const struct storage *st, const struct stored *it, bool che
         struct file f = { .local = &local, .archive = &archive };
         int rc = fetch(st, it, bind_path_below(key, it->key), &f, e);
 
-        if (rc < 0 || (!check_only && ((rc = keep_former(st->p->ctl, key, &f, e)) < 0 ||
-                                       (rc = put(st->p->ctl, &f, e)) < 0)))
+        if (rc < 0 || (rc = keep_former(st->p->ctl, key, &f, check_only, e)) < 0 ||
+            (!check_only && (rc = put(st->p->ctl, &f, e)) < 0))
             return err_wrap(e, rc, "%.60s was not sent", key);
         if (!check_only)
             (void)fprintf(st->p->ctl->out, "Sent %s to its volume\n", key);

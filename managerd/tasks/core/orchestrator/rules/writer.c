@@ -63,6 +63,17 @@ static bool share_data(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
     return shared && stack != NULL && other != NULL && strcmp(stack, other) == 0;
 }
 
+static bool has_ever_run(const struct pass *p)
+{
+    struct store_iter it;
+    const Skep__Task *t = store_service_tasks(p->env->store, p->service_id, &it);
+
+    while (t != NULL && t->running_at == 0)
+        t = store_iter_next(&it);
+    return t != NULL;
+}
+
+/* A service with another name succeeds the removed one only if it has never run beside that. */
 static bool is_in_the_way(struct pass *p, const char *removed_id, const struct slot *s)
 {
     struct store_iter it;
@@ -74,8 +85,8 @@ static bool is_in_the_way(struct pass *p, const char *removed_id, const struct s
         if (r != NULL &&
             strcmp(r->spec->annotations->name, p->service->spec->annotations->name) == 0)
             return p->single_writer && slot_is_taken(p, removed_id, s);
-        if (r != NULL && share_data(r->spec, p->service->spec) && may_run(p, t))
-            return true;
+        if (r != NULL && may_run(p, t))
+            return share_data(r->spec, p->service->spec) && !has_ever_run(p);
     }
     return false;
 }
