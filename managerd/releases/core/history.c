@@ -140,10 +140,12 @@ static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_
     }
 }
 
-/* The history calls it an ordinary rollback if its first service is a job, or is created again. */
+/* The history calls it an ordinary rollback if its first service is a job, or is created again.
+ * An operator's rollback has an author or a batch, and must never be undone. */
 static bool is_own_rollback(const Skep__Release *r, const Skep__HistoryEntry *entry)
 {
-    return r != NULL && r->rollback == ROLLBACK(RETURNING) && entry->restores == r->base_number;
+    return r != NULL && r->rollback == ROLLBACK(RETURNING) && entry->restores == r->base_number &&
+           entry->batch == 0 && entry->author[0] == '\0';
 }
 
 /* A change joins only an ordinary watch. Otherwise it would inherit a wait for a host, or the lack

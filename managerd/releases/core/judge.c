@@ -136,9 +136,11 @@ void release_abandon(const struct release_look *l, const char *reason)
     r->failed_node = (char *)"";
     if (r->rollback == ROLLBACK(RETURNING)) {
         r->rollback = ROLLBACK(UNPROVEN);
-        release_note(l, arena_printf(l->arena,
-                                     "It is not known whether the rollback has helped, because %s.",
-                                     reason));
+        if (r->state == RELEASE(TAKEN_BACK)) /* otherwise there may have been only a hand-over */
+            release_note(
+                l, arena_printf(l->arena,
+                                "It is not known whether the rollback has helped, because %s.",
+                                reason));
         return;
     }
     r->state = RELEASE(UNJUDGED);

@@ -207,6 +207,15 @@ static void hold(const struct release_look *l, const struct release_member *m, c
     release_pause(l, m, why, tx);
 }
 
+static void watch_return(const struct release_look *l)
+{
+    const struct recent_count before = release_latest_requests(l, l->watch->phase_ms);
+
+    l->release->rollback = ROLLBACK(RETURNING);
+    l->release->requests_before = before.requests;
+    l->release->failed_before = before.failed;
+}
+
 void release_pause(const struct release_look *l, const struct release_member *m, const char *why,
                    struct store_tx *tx)
 {
@@ -223,9 +232,13 @@ void release_pause(const struct release_look *l, const struct release_member *m,
         !service_has_one_replica(service.spec) &&
         !text_list_has(l->release->cleared, l->release->n_cleared, service.id) &&
         l->release->n_failed_routes > 0;
-    if (status.awaits_verdict && level_of_cluster(l->env->store) >= LEVEL_8)
-        release_note(l, arena_printf(l->arena, "Any former replicas of %s get its requests.",
+    if (status.awaits_verdict && level_of_cluster(l->env->store) >= LEVEL_8) {
+        release_note(l, arena_printf(l->arena,
+                                     "Any former replicas of %s get its requests. If clearly more "
+                                     "fail then, the update goes on.",
                                      object_name(&service.base)));
+        watch_return(l);
+    }
     status.state = SKEP__UPDATE_STATUS__STATE__PAUSED;
     status.reason = REASON(RELEASE_FAILED);
     status.message =
@@ -264,13 +277,8 @@ void release_take_back(const struct release_look *l, struct store_tx *tx)
     const int rc = rollback_release(&env, l->history, &choice, tx, &e);
 
     if (rc == 0 && level_of_cluster(l->env->store) >= LEVEL_8 &&
-        (store_tx_action_count(tx) > 0 || !way.partial)) {
-        const struct recent_count before = release_latest_requests(l, l->watch->phase_ms);
-
-        l->release->rollback = ROLLBACK(RETURNING);
-        l->release->requests_before = before.requests;
-        l->release->failed_before = before.failed;
-    }
+        (store_tx_action_count(tx) > 0 || !way.partial))
+        watch_return(l);
     if (rc < 0) {
         store_tx_clear(tx);
         l->release->state = RELEASE(FAILED);

@@ -223,8 +223,13 @@ static const char *const *verdict_of(const Skep__Release *r)
 static void on_project(struct sources *s, const Skep__Project *before, const Skep__Project *p)
 {
     const Skep__Release *r = p->release, *old = before->release;
+    static const char *const resumed[] = { "release-resumed",
+                                           "went on, because its former replicas were worse" };
     const char *const *verdict = r != NULL ? verdict_of(r) : NULL;
 
+    if (r != NULL && old != NULL && old->rollback == ROLLBACK(RETURNING) &&
+        r->rollback == ROLLBACK(UNDONE) && r->state == RELEASE(FAILED))
+        verdict = resumed;
     if (verdict == NULL || verdict[0] == NULL ||
         (old != NULL && verdict_of(old) == verdict && old->started_at == r->started_at))
         return;

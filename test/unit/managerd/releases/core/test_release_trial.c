@@ -131,6 +131,62 @@ TEST(a_crash_does_not_take_the_requests_from_new_replicas_that_answer)
     ck_assert_uint_le(failing_percent(), 34);
 }
 
+static void hand_over_to_broken_replicas(bool with_worker)
+{
+    per_second = 20;
+    open_site(SITE);
+    send("web", "slow-5:3", SITE);
+    if (with_worker)
+        send("worker", "worker:2", "");
+    broken = "web:2";
+    noise_percent = 30;
+    await_rollback();
+    ck_assert_int_eq(release()->state, RELEASE(FAILED)); /* so `up` does not wait */
+    ck_assert_uint_eq(failing_percent(), 100);
+}
+
+TEST_LOOP(a_hand_over_that_is_worse_is_undone_once, 0, 4)
+{
+    hand_over_to_broken_replicas(_i == 3);
+    if (_i == 1)
+        world_change_leader(w);
+    else if (_i == 2)
+        scale("worker", 2);
+    ends_as(RELEASE(FAILED), "requests");
+    ck_assert_uint_le(failing_percent(), 30);
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNDONE));
+    contains(last_note(), _i == 3 ? "not taken back" : "so the update goes on");
+    visit(120);
+    ck_assert(!release_is_open(release()));
+    ck_assert_int_eq(release()->state, RELEASE(FAILED));
+    ck_assert_uint_eq(replicas_of("web:2"), 0);
+    ck_assert_uint_eq(replicas_of("slow-5:3"), 2);
+    has_image("worker", _i == 3 ? "worker:2" : "worker:1");
+}
+
+TEST(an_operators_rollback_ends_the_watch_of_a_hand_over)
+{
+    Skep__StackRollbackRequest request = SKEP__STACK_ROLLBACK_REQUEST__INIT;
+
+    hand_over_to_broken_replicas(false);
+    request.stack = (char *)"shop";
+    request.number = release()->base_number;
+    store_tx_author(w->tx, "operator", 0);
+    ck_assert_int_eq(world_change(w, control_stack_rollback, &request.base), 0);
+    visit(90);
+    has_image("web", "web:2");
+    ck_assert_ptr_null(strstr(last_note(), "rollback"));
+}
+
+TEST(a_hand_over_that_fails_alike_stays)
+{
+    hand_over_to_broken_replicas(false);
+    broken = "bad";
+    ends_as(RELEASE(FAILED), "requests");
+    ck_assert(service_is_paused(world_service(w, "web")));
+    ck_assert_uint_eq(replicas_of("web:2"), 1);
+}
+
 TEST(a_rejected_release_goes_through_without_the_protection)
 {
     open_site(SITE);

@@ -134,6 +134,9 @@ TEST(a_command_is_one_release)
     change(KIND(PROJECT), "p", "release.state=TAKEN_BACK release.reason=Errors");
     change(KIND(PROJECT), "p", "seen_number=3");
     ck_assert_str_eq(only("release-taken-back", "shop")->what->detail, "Errors.");
+    change(KIND(PROJECT), "p", "release.state=FAILED release.rollback=RETURNING");
+    change(KIND(PROJECT), "p", "release.rollback=UNDONE release.notes[0]=Worse.");
+    ck_assert_str_eq(only("release-resumed", "shop")->what->detail, "Worse.");
     store_tx_remove(f.tx, KIND(SERVICE), "s1", 0);
     apply();
     SAYS("removed", "shop", "had services removed");
