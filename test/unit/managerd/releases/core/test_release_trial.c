@@ -187,6 +187,25 @@ TEST(a_hand_over_that_fails_alike_stays)
     ck_assert_uint_eq(replicas_of("web:2"), 1);
 }
 
+/* The bad replica gets requests again until the correction replaces it. */
+TEST(a_correction_is_not_blamed_for_the_replicas_that_it_replaces)
+{
+    const char *worker = SITE " https.routes[0]=b.test:80 task.container.mounts[0].source=/db";
+
+    send("worker", "worker:1", worker);
+    ends_as(RELEASE(PASSED), "");
+    open_site(SITE);
+    send("web", "bad:3", SITE);
+    ends_as(RELEASE(FAILED), "requests");
+    per_second = 10;
+    visit(60);
+    send("worker", "worker:4", worker);
+    send("web", "web:4", SITE " depends_on[0].service=worker depends_on[0].condition=HEALTHY");
+    visit(3);
+    ck_assert_uint_eq(failing_percent(), 50);
+    ends_as(RELEASE(PASSED), "");
+}
+
 TEST(a_rejected_release_goes_through_without_the_protection)
 {
     open_site(SITE);
