@@ -240,9 +240,11 @@ const Skep__VolumeCopy *restore_record_volume(const struct core_env *env, struct
     if (old != NULL && strcmp(old->holder->node_id, step->node_id) != 0)
         v.mirror_id = (char *)""; /* its mirror was lost */
     v.holder = &holder;
-    /* The activation has also set aside what an earlier move had left in this engine. */
-    for (size_t i = 0; i < v.n_copies; i++)
-        v.copies[i]->in_engine &= strcmp(v.copies[i]->host->node_id, step->node_id) != 0;
+    /* The activation has also set aside what an earlier move had left, but only on this disk. */
+    for (size_t i = 0; i < v.n_copies; i++) {
+        v.copies[i]->in_engine &= strcmp(v.copies[i]->host->node_id, step->node_id) != 0 ||
+                                  strcmp(v.copies[i]->mirror_id, v.mirror_id) != 0;
+    }
     if (step->aside[0] != '\0') {
         former = volume_supersede(env, a, &v, here != NULL ? here : &v);
         former->id = step->aside;

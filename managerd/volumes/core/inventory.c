@@ -295,6 +295,21 @@ static bool is_earlier(const Skep__FoundMark *other, const Skep__FoundMark *own)
            strcmp(other->identity, own->identity) == 0;
 }
 
+/* Tells whether v's record knows `other` as data that the volume has left behind. What restored
+ * managers have missed has a later generation. */
+static bool is_outdated(const Skep__Volume *v, const Skep__FoundMark *other)
+{
+    if (other->identity[0] == '\0')
+        return false;
+    if (strcmp(other->identity, volume_mark_of(v).identity) == 0)
+        return other->generation < volume_mark_of(v).generation;
+    for (size_t i = 0; i < v->n_copies; i++) {
+        if (strcmp(other->identity, v->copies[i]->identity) == 0)
+            return other->generation < volume_generation_max(v);
+    }
+    return false;
+}
+
 /* Tells whether v went to `other` before its host deleted the mirror, which it will never list. */
 static bool has_left_mirror(const struct store *s, const Skep__Volume *v, const struct entry *other)
 {
@@ -307,17 +322,21 @@ static bool has_left_mirror(const struct store *s, const Skep__Volume *v, const 
 
 /* The data may lie on another disk than the record says: a task or an archive has created it there,
  * or restored managers have missed its move. The record follows, and the marks then tell whether it
- * is the right data. Other data that hides a mirrored volume is set aside, and so is an earlier
- * state on a mirror, which would keep that mirror and could take the volume's name. */
+ * is the right data. Other data that hides a mirrored volume is set aside, and so is outdated
+ * data on a mirror of any node: with a record of its own, it would draw the volume's tasks. */
 static void note_namesake(struct recorder *r, Skep__Volume *v)
 {
     const struct store *s = r->env->store;
-    const struct entry *other = find_namesake(r, v);
-
+    struct entry *other = find_namesake(r, v);
     /* The mirror may have failed over before an anonymous volume was listed. */
-    if (other == NULL || (!is_here(r, v->holder) && (!v->anonymous || volume_has_existed(v))))
+    bool here = is_here(r, v->holder) || (v->anonymous && !volume_has_existed(v));
+    bool outdated = other != NULL && other->mirror_id[0] != '\0' && v->n_claims > 0 &&
+                    is_outdated(v, other->mark);
+
+    if (other == NULL || (!here && !outdated))
         return;
-    if (!inventory_covers(s, r->in, v->mirror_id) && !has_left_mirror(s, v, other)) {
+    other->recorded |= outdated;
+    if (here && !inventory_covers(s, r->in, v->mirror_id) && !has_left_mirror(s, v, other)) {
         r->in->missing = true; /* `other` gets no record until the mirror is listed or moves */
         return;
     }
@@ -325,15 +344,16 @@ static void note_namesake(struct recorder *r, Skep__Volume *v)
 
     if (is_inconclusive(r, v)) {
         r->in->again = true;
-    } else if (own == NULL || is_later(s, v, other->mark, own->mark)) {
+    } else if (here && (own == NULL || is_later(s, v, other->mark, own->mark))) {
         if (own != NULL && v->n_copies < INVENTORY_COPIES_MAX)
             volume_supersede(r->env, r->arena, v, v)->generation = own->mark->generation;
         v->mirror_id = (char *)other->mirror_id;
         v->holder = &r->host;
-    } else if ((other->mirror_id[0] == '\0' || is_earlier(other->mark, own->mark)) &&
+    } else if ((outdated || other->mirror_id[0] == '\0' || is_earlier(other->mark, own->mark)) &&
                v->n_claims > 0 && v->n_copies < INVENTORY_COPIES_MAX) {
         Skep__VolumeCopy *c = volume_supersede(r->env, r->arena, v, v);
 
+        c->host = &r->host;
         c->mirror_id = (char *)other->mirror_id;
         c->size_bytes = other->size_bytes;
         c->identity = other->mark->identity;

@@ -291,6 +291,11 @@ TEST(a_copy_that_two_merged_records_list_is_pruned_once)
     ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");
 }
 
+TEST(a_restore_overtakes_the_removal_of_what_a_move_has_left_on_a_mirror)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(89312460872083), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
