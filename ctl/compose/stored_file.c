@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/buf.h"
 #include "common/fd.h"
 #include "common/folder.h"
 #include "common/model/bind_rules.h"
+#include "common/text.h"
 #include "ctl/compose/containers.h"
 #include "ctl/parse/shell_quote.h"
 
@@ -125,7 +125,7 @@ static int put(struct ctl *c, struct file *f, struct err *e)
     unsigned sum = 0;
 
     (void)snprintf(h->size, sizeof(h->size), "%011o", (unsigned)f->local->size);
-    (void)snprintf(h->mtime, sizeof(h->mtime), "%011o", (unsigned)time(NULL));
+    (void)snprintf(h->mtime, sizeof(h->mtime), "%011o", (unsigned)(c->now_ns / TEXT_NS_PER_S));
     memset(h->sum, ' ', sizeof(h->sum));
     for (size_t i = 0; i < sizeof(*h); i++)
         sum += ((const uint8_t *)h)[i];

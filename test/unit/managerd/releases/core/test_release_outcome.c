@@ -77,6 +77,20 @@ TEST_LOOP(a_rollback_that_is_worse_is_undone, 0, 2)
     ck_assert_uint_eq(failing_percent(), 0);
 }
 
+/* A migration has broken the former version, and a new task fails before visitors meet the new one.
+ */
+TEST(a_rollback_to_a_version_that_serves_nobody_is_undone)
+{
+    send("web", "slow-20:2", WEB);
+    broken = "web:1";
+    visit(8);
+    send("worker", "crash-1:2", "");
+    await_rollback();
+    ends_as(RELEASE(FAILED), "worker");
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNDONE));
+    has_image("web", "slow-20:2");
+}
+
 TEST(the_judge_steps_back_only_once)
 {
     send("web", "web:2", WEB);
