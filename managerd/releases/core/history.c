@@ -111,7 +111,7 @@ static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_
     for (size_t i = 0; i < base->n_members; i++)
         r->since_version = MAX(r->since_version, base->members[i]->spec_version);
     l->release = r;
-    l->watch->unrepaired = l->watch->old_tasks_failed = false;
+    l->watch->unrepaired = l->watch->broke_former = false;
     release_list_members(l);
     EACH_MEMBER (m, l) {
         changed |= m->changed || (service_rolled_back(m->service) &&

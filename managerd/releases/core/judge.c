@@ -100,7 +100,7 @@ static void look_at_rollback(const struct release_look *l, struct findings *x)
     const struct recent_count before = { l->release->requests_before, l->release->failed_before };
     const struct recent_count after = release_requests_after(l);
     /* Then the earlier failures were the former version's too, and nothing is worse than it. */
-    const bool is_broken = l->watch->old_tasks_failed && l->release->n_failed_routes == 0 &&
+    const bool is_broken = l->watch->broke_former && l->release->n_failed_routes == 0 &&
                            l->release->state == RELEASE(TAKEN_BACK) && after.failed > 0 &&
                            after.failed == after.requests;
 
@@ -235,7 +235,7 @@ static void take_step(const struct release_look *l, const struct findings *x,
                                                       : x->failed_host);
         break;
     case STEP_AWAIT_TASKS:
-        w->old_tasks_failed = true;
+        w->broke_former |= r->n_migrations > 0 && l->env->wall_ns >= release_excused_until(l);
         enter(l, PHASE_REPLACING);
         break;
     case STEP_COUNT_ANEW: /* requests that hang in the old tasks fail only later */

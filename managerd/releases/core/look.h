@@ -9,16 +9,16 @@
 struct release_watch {
     struct id project_id;
     enum release_phase phase;
-    uint64_t phase_ms;     /* when the phase began */
-    uint64_t began_ms;     /* when the watch began, or was resumed */
-    uint64_t step_ms;      /* when a service last was on its way, or waited for a host */
-    uint64_t counted_ms;   /* earlier requests say nothing about the release */
-    uint64_t forgiven_ms;  /* when failures were last found to have ended */
-    uint64_t repaired_ms;  /* the last look before `unrepaired` was set */
-    bool unrepaired;       /* a service has failed that did so before the release */
-    uint64_t trial_ms;     /* when the latest trial began */
-    size_t tried_count;    /* services on trial at the last look */
-    bool old_tasks_failed; /* before the new ones served, as after a migration */
+    uint64_t phase_ms;    /* when the phase began */
+    uint64_t began_ms;    /* when the watch began, or was resumed */
+    uint64_t step_ms;     /* when a service last was on its way, or waited for a host */
+    uint64_t counted_ms;  /* earlier requests say nothing about the release */
+    uint64_t forgiven_ms; /* when failures were last found to have ended */
+    uint64_t repaired_ms; /* the last look before `unrepaired` was set */
+    bool unrepaired;      /* a service has failed that did so before the release */
+    uint64_t trial_ms;    /* when the latest trial began */
+    size_t tried_count;   /* services on trial at the last look */
+    bool broke_former;    /* old tasks failed in a release with a migration */
     struct release_watch *next;
 };
 

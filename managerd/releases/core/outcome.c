@@ -36,7 +36,7 @@ static void undo_hand_overs(const struct release_look *l, struct store_tx *tx)
     EACH_MEMBER (m, l) {
         Skep__Service service = *m->service;
 
-        if (!service_is_paused(&service) || !service.update_status->awaits_verdict ||
+        if (!m->changed || !service_is_paused(&service) || !service.update_status->awaits_verdict ||
             store_tx_full(tx))
             continue;
         Skep__UpdateStatus status = *service.update_status;

@@ -79,16 +79,20 @@ TEST_LOOP(a_rollback_that_is_worse_is_undone, 0, 2)
 
 /* A migration has broken the former version, and a new task fails before visitors meet the new one.
  */
-TEST(a_rollback_to_a_version_that_serves_nobody_is_undone)
+TEST_LOOP(a_rollback_to_a_version_that_a_migration_has_broken_is_undone, 0, 2)
 {
+    const bool migrates = _i == 0; /* otherwise the cause may lie outside the project */
+
+    send("migrate", migrates ? "exit-1:1" : "other:1", migrates ? ONCE : "");
+    ends_as(RELEASE(PASSED), "");
+    send("migrate", migrates ? "exit-1:2" : "other:2", migrates ? ONCE : "");
     send("web", "slow-20:2", WEB);
     broken = "web:1";
     visit(8);
     send("worker", "crash-1:2", "");
     await_rollback();
-    ends_as(RELEASE(FAILED), "worker");
-    ck_assert_int_eq(release()->rollback, ROLLBACK(UNDONE));
-    has_image("web", "slow-20:2");
+    ends_as(migrates ? RELEASE(FAILED) : RELEASE(TAKEN_BACK), "worker");
+    has_image("web", migrates ? "slow-20:2" : "web:1");
 }
 
 TEST(the_judge_steps_back_only_once)
