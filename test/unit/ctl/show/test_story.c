@@ -169,6 +169,7 @@ TEST(status_gives_advice_and_names_an_old_manager)
 
     fake_fill(&k);
     spec_set(&problems.base, &k.arena, "advice[0]=Set a limit.");
+    k.terminal = true;
     k.problems = &problems.base;
     struct result r = fake_run(&k, (const char *[]){ "status", NULL });
 
