@@ -2,6 +2,8 @@
 #ifndef SKEP_CTL_OPS_GIT_H
 #define SKEP_CTL_OPS_GIT_H
 
+#include <stdbool.h>
+
 #include "common/arena.h"
 
 /* Returns it as in common/model/commit.h. Returns NULL if git is missing, fails, takes more than a
