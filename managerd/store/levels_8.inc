@@ -55,5 +55,6 @@
 { VALUE(release__rollback, "UNDONE"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(mount, "volume_shared"), .level = LEVEL_8, .below = LEVEL_REFUSE, .text = "a volume with shared files" },
 { FIELD(update_status, "awaits_verdict"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(update_status, "rejected_version"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(release, "cleared"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(image, "projects"), .level = LEVEL_8, .below = LEVEL_OMIT },
