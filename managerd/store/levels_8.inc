@@ -57,8 +57,6 @@
 { FIELD(problem, "explanation"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(problem, "command"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(problem, "remedy"), .level = LEVEL_8, .below = LEVEL_OMIT },
-{ FIELD(remedy, "method"), .level = LEVEL_8, .below = LEVEL_KEEP },
-{ FIELD(remedy, "body"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(update_status, "awaits_verdict"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(update_status, "rejected_version"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(release, "cleared"), .level = LEVEL_8, .below = LEVEL_OMIT },

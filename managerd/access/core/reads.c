@@ -286,16 +286,21 @@ static bool shows_problem(const struct access_call *call, const Skep__Problem *p
     return shows_id(call, kind_find(p->kind), p->id);
 }
 
-/* The leader's text names a network that may be another stack's, and an admin's command. */
-static void reword_conflicts(const struct access_call *call, Skep__Problem **list, size_t count)
+/* An admin's request may describe any host. The text of a conflict names a network that may be
+ * another stack's, and an admin's command. */
+static void limit_advice(const struct access_call *call, Skep__Problem **list, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
+        if (list[i]->remedy != NULL &&
+            access_check_role(call->who, list[i]->remedy->method, NULL) < 0)
+            list[i]->remedy = NULL;
         if (strcmp(list[i]->code, "port-conflict") != 0)
             continue;
         const Skep__Service *service = store_service(call->store, list[i]->id);
         uint32_t port = service != NULL ? network_ports_of_any(call->store, service->spec) : 0;
 
-        list[i]->detail =
+        list[i]->command = (char *)"";
+        list[i]->detail = list[i]->explanation =
             port != 0
                 ? arena_printf(call->arena, "Port %u/udp " NETWORK_PORTS_FOR_DEPLOYERS ".", port)
                 : arena_strdup(call->arena, "");
@@ -309,8 +314,8 @@ static void limit_problems(const struct access_call *call, void *answer)
     KEEP(list, open, shows_problem(call, item));
     KEEP(list, recent, shows_problem(call, item));
     KEEP(list, suspects, shows_id(call, KIND(SERVICE), item->service_id));
-    reword_conflicts(call, list->open, list->n_open);
-    reword_conflicts(call, list->recent, list->n_recent);
+    limit_advice(call, list->open, list->n_open);
+    limit_advice(call, list->recent, list->n_recent);
     list->services = 0;
     for (const ProtobufCMessage *o = store_first(call->store, KIND(SERVICE)); o != NULL;
          o = store_next(call->store, o))
@@ -325,7 +330,7 @@ static bool limit_entry(const struct access_call *call, Skep__TimelineEntry *e)
 
     KEEP(e, counts, access_has_stack(call->who, item->stack));
     KEEP(e, services, access_find_hidden(call->who, call->store, KIND(SERVICE), item) == NULL);
-    reword_conflicts(call, &e->what, 1);
+    limit_advice(call, &e->what, 1);
     if (e->type == SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC)
         return e->n_counts > 0;
     if (e->stack[0] == '\0' ||

@@ -47,6 +47,8 @@ static Skep__Problem *public_copy(const Skep__Problem *p)
     CLEANUP_ARENA struct arena arena = { 0 };
     Skep__Problem copy = *p;
 
+    copy.explanation = copy.command = (char *)"";
+    copy.remedy = NULL;
     copy.name = utf8_clean_head(&arena, p->name, NAME_BYTES_MAX);
     copy.summary = utf8_clean_head(&arena, p->summary, NAME_BYTES_MAX);
     if (strcmp(p->kind, "service") == 0)

@@ -53,6 +53,8 @@ void past_record(struct scan *s, const Skep__Problem *p)
         return; /* the stored task tells of the same failure again */
     if (goes_on)
         e = *last;
+    what.explanation = what.command = (char *)""; /* the detail has both */
+    what.remedy = NULL;
     e.what = &what;
     e.stack = (char *)(subject != NULL ? access_stack_of(s->store, subject) : "");
     e.services = arena_array(s->arena, s->list.n_suspects + 1, sizeof(char *));

@@ -1,7 +1,5 @@
 #include "managerd/health/core/problems/scan.h"
 
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/hash.h"
@@ -76,16 +74,13 @@ bool scan_is_open(const struct scan *s, enum problem_code code)
 }
 
 Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *summary,
-                           const char *detail_format, ...)
+                           const char *explanation_format, ...)
 {
     struct finding *f = ARENA_NEW(s->arena, struct finding);
     Skep__Problem *p = &f->problem;
-    char detail[PROBLEM_TEXT_BYTES_MAX];
-    va_list args;
+    char explanation[PROBLEM_TEXT_BYTES_MAX];
 
-    va_start(args, detail_format);
-    (void)vsnprintf(detail, sizeof(detail), detail_format, args);
-    va_end(args);
+    SCAN_FORMAT(explanation, explanation_format);
     f->code = code;
     skep__problem__init(p);
     p->code = (char *)codes[code].name;
@@ -95,7 +90,7 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
     p->name = (char *)s->name;
     p->summary = (char *)summary;
     p->cause = (char *)"other";
-    p->detail = problem_sentence(s->arena, detail);
+    p->detail = p->explanation = problem_sentence(s->arena, explanation);
     if (scan_find(s, p) == NULL)
         map_add(&s->findings, hash_of(p), f);
     return p;

@@ -3,6 +3,9 @@
 #ifndef SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_SCAN_H
 #define SKEP_MANAGERD_HEALTH_CORE_PROBLEMS_SCAN_H
 
+#include <stdarg.h>
+#include <stdio.h>
+
 #include "common/arena.h"
 #include "common/text.h"
 #include "managerd/health/core/problems/codes.h"
@@ -14,6 +17,14 @@
 #define START_MAX_NS (5 * MINUTE_NS)
 #define RECENT_NS HOUR_NS
 #define BACKUP_AGE_MAX_NS (2 * DAY_NS)
+
+#define SCAN_FORMAT(text, format)                                                                  \
+    do {                                                                                           \
+        va_list args;                                                                              \
+        va_start(args, format);                                                                    \
+        (void)vsnprintf(text, sizeof(text), format, args);                                         \
+        va_end(args);                                                                              \
+    } while (0)
 
 struct finding {
     Skep__Problem problem;
@@ -29,6 +40,7 @@ struct scan {
     int64_t now_ns;
     const char *id, *name; /* the subject of the next reports */
     struct map findings;
+    size_t offers; /* bounds the work of one check */
     Skep__ProblemListResponse list;
 };
 
@@ -42,11 +54,19 @@ const char *few_text(struct arena *a, const struct few *few);
 
 void scan_subject(struct scan *s, const ProtobufCMessage *object);
 /* Reports a problem of the subject, unless it already has one with this code. The caller may set
- * the result's severity and times. The detail is made a sentence. */
+ * the result's severity and times. The explanation is only the cause, and is made a sentence. */
 Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *summary,
-                           const char *detail_format, ...) PRINTF(4, 5);
+                           const char *explanation_format, ...) PRINTF(4, 5);
+/* Adds a sentence that only `detail` has. That lists all its parts in the order of these calls. */
+void scan_detail(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
+/* Gives p a command that only shows more, or one for a host's shell, unless it has a command. */
+void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
+/* Makes the request p's remedy, unless it has one. The method's control function must accept it,
+ * change something, and need no --yes. Viewers read it, so it must not hold a service's spec. */
+bool scan_offer(struct scan *s, Skep__Problem *p, Skep__Method method,
+                const ProtobufCMessage *request, const char *command_format, ...) PRINTF(5, 6);
 /* Adds a result of scan_report() to the subject's earlier problem with its code, if there is one.
- * The separator stands between their details. */
+ * The separator stands between their details. The first keeps its explanation and its command. */
 void scan_merge(struct scan *s, const char *separator, const Skep__Problem *p);
 /* Returns what this check has found with the code and subject of `like`, or NULL. */
 Skep__Problem *scan_find(const struct scan *s, const Skep__Problem *like);

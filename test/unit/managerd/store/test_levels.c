@@ -13,6 +13,7 @@
 #include "proto/ca.pb-c.h"
 #include "proto/control.pb-c.h"
 #include "proto/dispatcher.pb-c.h"
+#include "proto/problems.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "proto/raft_control.pb-c.h"
 #include "proto/rpc.pb-c.h"
@@ -102,7 +103,8 @@ static void list_message(struct entries *to, const ProtobufCMessageDescriptor *d
                                          "bytes",    "message" };
     char text[256];
 
-    if (d->n_fields == 0 || listed(to, d))
+    /* Only answers have a remedy, which names an RPC. The timeline and the outbox leave it out. */
+    if (d->n_fields == 0 || listed(to, d) || d == &skep__remedy__descriptor)
         return;
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
