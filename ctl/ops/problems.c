@@ -98,11 +98,12 @@ const char *problem_severity_name(const Skep__Problem *p)
 
 json_t *problem_json(struct arena *a, const Skep__Problem *p)
 {
-    return json_pack("{ss ss ss ss ss ss ss so so}", "Code", problem_safe(a, p->code), "Severity",
-                     problem_severity_name(p), "Kind", problem_safe(a, p->kind), "ID",
+    return json_pack("{ss ss ss ss ss ss ss ss ss so so}", "Code", problem_safe(a, p->code),
+                     "Severity", problem_severity_name(p), "Kind", problem_safe(a, p->kind), "ID",
                      problem_safe(a, p->id), "Name", problem_safe(a, p->name), "Summary",
-                     problem_safe(a, p->summary), "Detail", problem_safe(a, p->detail), "StartedAt",
-                     time_json(p->started_at), "EndedAt", time_json(p->ended_at));
+                     problem_safe(a, p->summary), "Explanation", problem_safe(a, p->explanation),
+                     "Command", problem_safe(a, p->command), "Detail", problem_safe(a, p->detail),
+                     "StartedAt", time_json(p->started_at), "EndedAt", time_json(p->ended_at));
 }
 
 static json_t *rows_json(struct arena *a, Skep__Problem *const *problems, size_t count)

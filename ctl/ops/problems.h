@@ -31,9 +31,9 @@ json_t *problem_json(struct arena *a, const Skep__Problem *p);
 /* Tells whether no problem is open and everything was checked. */
 bool problems_healthy(const Skep__ProblemListResponse *list);
 /* Returns {Healthy, Frozen, Problems, Recent, Omitted, Unchecked, Nodes, Services, NoBackups},
- * which the caller owns. A problem is {Code, Severity, Kind, ID, Name, Summary, Detail, StartedAt,
- * EndedAt}. Severity is "notice", "warning" or "critical", times are RFC 3339 or null, and texts
- * are safe to print. */
+ * which the caller owns. A problem is {Code, Severity, Kind, ID, Name, Summary, Explanation,
+ * Command, Detail, StartedAt, EndedAt}. Severity is "notice", "warning" or "critical", times are
+ * RFC 3339 or null, and texts are safe to print. */
 json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bool no_backups);
 
 #endif

@@ -58,6 +58,12 @@ TEST_LOOP(only_a_healthy_cluster_gives_0, 0, ARRAY_LEN(lists))
     expect("--format=json", status, status == 0 ? "\"Healthy\":true" : "\"Healthy\":false");
 }
 
+TEST(json_has_the_cause_and_the_command)
+{
+    spec_set_all(&list.base, &manager.arena, "open[0].explanation=Full. open[0].command=df");
+    expect("--format={{range .Problems}}{{.Explanation}}|{{.Command}}{{end}}", 3, "Full.|df");
+}
+
 TEST(a_cluster_without_backups_is_told_so_and_stays_healthy)
 {
     ck_assert_uint_eq(expect(NULL, 0, "no backups"), 2);
