@@ -24,6 +24,7 @@ Promise.all(modules).then(([{applySnapshot, applyChange}, {setHealth}, {report},
   const view = mount(root, params);
   view.update();
   if (change) { applyChange(change); view.update(); }
+  view.close();
   done(selectors.map(selector => [...root.querySelectorAll(selector)].map(e => e.textContent)));
 }).catch(error => done(String(error.stack)));
 """
@@ -47,6 +48,11 @@ def task(name: str, slot: int, host: str, **fields: Any) -> Row:
                 since=time.time() * 1000) | fields
 
 
+def problem(**fields: Any) -> Row:
+    return dict(Code="port-closed", Severity="warning", Kind="service", ID="web", Name="web", Summary="refuses",
+                Explanation="", Command="", Detail="", StartedAt="2001-01-01T00:00:00Z") | fields
+
+
 def snapshot(nodes: list[Row], services: list[Row], tasks: list[Row]) -> Row:
     return dict(version=1, write=False, cluster=dict(id="c", name="default"), nodes=nodes, services=services,
                 tasks=tasks, networks=[], volumes=[])
@@ -54,7 +60,7 @@ def snapshot(nodes: list[Row], services: list[Row], tasks: list[Row]) -> Row:
 
 def draw(browser: Browser, view: str, state: Row, selectors: list[str], change: Row | None = None) -> list[list[str]]:
     """Returns the texts of the elements that each selector finds in a view."""
-    found = browser.driver.execute_async_script(DRAW, state, change, view, {"id": "a"}, selectors)
+    found = browser.driver.execute_async_script(DRAW, state, change, view, {"id": "a", "name": "shop"}, selectors)
     assert isinstance(found, list), found
     return found
 
@@ -64,15 +70,38 @@ def expect(found: Any, expected: Any) -> None:
 
 
 def check_problems(browser: Browser) -> None:
-    problem = dict(Code="port-closed", Severity="warning", Kind="service", ID="web", Name="web", Summary="refuses")
     state = snapshot([node("a")], [service("web", cause="none")], [])
     for report, title in ((dict(at=1), "The current state is unknown"),
                           (dict(Healthy=False), "Not everything was checked"),
-                          (dict(Frozen=True, Problems=[problem]), "The cluster's state is frozen"),
-                          (dict(Problems=[problem]), "1 problem needs attention")):
+                          (dict(Frozen=True, Problems=[problem()]), "The cluster's state is frozen"),
+                          (dict(Problems=[problem()]), "Service web refuses")):
         state["report"] = report
         expect(draw(browser, "overview", state, [".verdict h2"]), [[title]])
-    expect(draw(browser, "services", state, [".service .badge.warn"]), [["Running"]])
+    expect(draw(browser, "services", state, [".service .badge.warn"]), [["Has a problem"]])
+
+
+def check_incident(browser: Browser) -> None:
+    """Each view has the leader's three lines, and no other command."""
+    lines = ["Service a refuses", "It is broken.", "ctl mend a"]
+    paused = problem(ID="a", Name="a", Explanation="it is broken.", Command=lines[2], Detail="More.")
+    state = snapshot([node("a")], [service("a", stack="shop", state="update-failed", updateState="paused", routes=[])],
+                     [task("a", 1, "a"), task("a", 2, "a", outdated=True)])
+    state["report"] = dict(Problems=[paused], NoBackups=True,
+                           FloatingAddresses=[dict(Address="10.0.0.1", Node="a", State="held")])
+    expect(draw(browser, "overview", state, [".verdict", ".tile.ok", ".totals > :nth-child(3) .stat-value"]),
+           [["".join(lines)], ["a.2"], ["2"]])
+    for view in ("stack", "service"):
+        expect(draw(browser, view, state, [".problem > *", ".command", ".new .replica.ok", ".task-error"]),
+               [lines, lines[2:], [], []])
+    state["services"][0]["updateState"] = "rollback_paused"
+    expect(draw(browser, "overview", state, [".tile.ok"]), [["a.1"]])
+    state["services"][0].update(updateState="paused", canary="waiting")
+    expect(draw(browser, "overview", state, [".tile.ok"]), [["a.1", "a.2"]])
+    for fields, title in ((dict(StartedAt=time.strftime("%FT%TZ", time.gmtime())), "The last hour"),
+                          (dict(Severity="critical"), "The last hour"), ({}, "The last 24 hours")):
+        state["report"] = dict(Problems=[problem(Detail="From 0.6.0.", **fields)])
+        (cause,), (head,) = draw(browser, "overview", state, [".verdict p", "#timeline h2"])
+        assert cause == "From 0.6.0." and head.startswith(title), (cause, head)
 
 
 def check_usage(browser: Browser) -> None:
@@ -115,6 +144,8 @@ def check_long_lists(browser: Browser) -> None:
 def check_markup_stays_text(browser: Browser) -> None:
     state = snapshot([node("a", labels={MARKUP: MARKUP}, faults=[MARKUP])], [service(MARKUP, error=MARKUP)],
                      [task(MARKUP, 1, "a", error=MARKUP)])
+    state["report"] = dict(Problems=[problem(ID=ref, Name=MARKUP, Summary=MARKUP, Explanation=MARKUP, Command=MARKUP)
+                                     for ref in (MARKUP, "a")])
     for view in ("overview", "host", "services"):
         images, texts = draw(browser, view, state, ["img", "a"])
         assert not images and any(MARKUP in text for text in texts), view
@@ -143,6 +174,7 @@ def check(browser: Browser) -> None:
     browser.go("#/none")
     try:
         check_problems(browser)
+        check_incident(browser)
         check_usage(browser)
         check_half_working(browser)
         check_changes(browser)

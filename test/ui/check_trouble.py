@@ -57,8 +57,8 @@ def check_path(browser: Browser) -> None:
         browser.wait("a task on each host", lambda: browser.text(".tile.ok").count("probed") == 3)
         lab("exec", "w2", "nft", BLOCK_VXLAN)
         try:
-            browser.wait_text("Host w2 cannot reach", ".problems")
-            browser.click(".problem", "cannot reach")
+            browser.wait_text("Host w2 cannot reach", ".problem")
+            browser.click(".problem a[href='#/networks']")
             browser.wait_text("4789/udp", "#network-check")
         finally:
             lab("exec", "w2", "nft", "delete table inet cut")

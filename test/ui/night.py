@@ -151,6 +151,12 @@ class Night:
             self.browser.find(f"#mirror .badge.{tone}")
         self.browser.wait_text("not known", "#certificates")
         self.browser.wait_text("An hour is missing", "#timeline")
+        if "The last hour" not in self.browser.text("#timeline h2"):
+            self.browser.click("#timeline button", "Show the last hour")
+        self.browser.wait("an hour's bars", lambda: self.browser.js(
+            "return document.querySelectorAll('.bar.requests').length") in (12, 13))
+        assert "3 failed" not in self.browser.text("#timeline")
+        self.browser.click("#timeline button", "Show 24 hours")
         self.look("day")
         assert self.browser.js("const {x, y} = arguments[0].getBoundingClientRect();"
                                "return document.elementFromPoint(x + 2, y) === arguments[0]",

@@ -1,11 +1,12 @@
 // The leader's list of problems (ctl/ops/problems.h).
 
 import { errorText, getJson } from './api.js';
+import { h } from './dom.js';
 import { capitalize } from './format.js';
+import { href, notice } from './widgets.js';
 
 /** @typedef {{Code: string, Severity: 'notice' | 'warning' | 'critical', Kind: string, ID: string, Name: string,
- *   Summary: string, Detail: string}} Problem */
-/** A tone, the end of a sentence that begins with the subject, and the reason. @typedef {[import('./widgets.js').Tone, string, string]} Finding */
+ *   Summary: string, Explanation: string, Command: string, Detail: string, StartedAt: string}} Problem */
 
 export const TONES = /** @type {const} */ ({ notice: 'busy', warning: 'warn', critical: 'bad' });
 const STALE_MS = 20000;
@@ -31,9 +32,28 @@ export function isStale() {
   return Date.now() - report.at > STALE_MS;
 }
 
-/** An object's open problems, the worst first. @param {{id: string}} subject @returns {Finding[]} */
-export function findingsOf({ id }) {
-  return report.Problems.filter(({ ID }) => ID === id).map(({ Severity, Summary, Detail }) => [TONES[Severity], Summary, Detail]);
+/** The open problems of some objects, the worst first. @param {...({id: string} | undefined)} subjects */
+export function problemsOf(...subjects) {
+  return report.Problems.filter(({ ID }) => subjects.some((subject) => subject?.id === ID));
+}
+
+/** A leader of 0.6.0 sends only Detail, which has the cause and the advice. @param {Problem} problem */
+export function causeOf({ Explanation, Command, Detail }) {
+  return sentence(Explanation || Command ? Explanation : Detail);
+}
+
+/** What is wrong, the cause if it is known, and the leader's command. @param {Problem} problem @param {'p' | 'h2'} [heading] */
+export function problemLines(problem, heading = 'p') {
+  const { Code, Kind, ID, Name, Summary, Command } = problem;
+  const path = { node: ['hosts', ID], service: ['services', ID], volume: ['volumes'], mirror: ['volumes'], network: ['networks'] }[Kind] ?? [];
+  return h('div', { class: 'problem' },
+    h(heading, null, `${Kind === 'node' ? 'Host' : capitalize(Kind)} `, h('a', { href: Code === 'path-failing' ? href('networks') : href(...path) }, Name), ` ${Summary}`),
+    h('p', { class: 'muted' }, causeOf(problem)), Command && h('code', { class: 'command' }, Command));
+}
+
+/** @param {Problem} problem */
+export function problemNotice(problem) {
+  return notice(TONES[problem.Severity], problemLines(problem));
 }
 
 /** Capitalizes a daemon's message, unless it begins with a path or the like. @param {string} reason */

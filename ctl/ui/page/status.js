@@ -1,7 +1,7 @@
 // What the rows of the state mean to a person: a tone and a word for each task, host and service.
 
 import { capitalize, shortId } from './format.js';
-import { findingsOf } from './problems.js';
+import { TONES, problemsOf } from './problems.js';
 import { state, tasksOfNode, tasksOfService } from './state.js';
 
 /** @typedef {import('./types.js').Node} Node */
@@ -14,18 +14,8 @@ import { state, tasksOfNode, tasksOfService } from './state.js';
 export const SEVERITY = { bad: 0, warn: 1, busy: 2, ok: 3, idle: 4 };
 
 /** @param {Task} task */
-export function hasEnded(task) {
-  return task.ended === true;
-}
-
-/** @param {Task} task */
-export function hasFailed(task) {
-  return task.failed === true;
-}
-
-/** Whether the task is meant to run now or soon. @param {Task} task */
-export function isWanted(task) {
-  return !task.unwanted;
+export function isServing(task) {
+  return task.state === 'running' && !task.unwanted && !task.unready && state.nodes.get(task.node)?.state !== 'down';
 }
 
 /** @param {string} id */
@@ -39,12 +29,19 @@ export function taskName(task) {
   return task.slot ? `${name}.${task.slot}` : name;
 }
 
+/** Whether the task came with an update that has failed, or that is being rolled back. @param {Task} task */
+function hasUnwantedVersion({ service, outdated }) {
+  const { updateState = '', canary } = state.services.get(service) ?? {};
+  return outdated ? ['rollback_started', 'rollback_paused'].includes(updateState) : updateState === 'paused' && canary !== 'waiting';
+}
+
 /** @param {Task} task @returns {Status} */
 export function taskStatus(task) {
-  if (hasEnded(task)) return { tone: hasFailed(task) ? 'bad' : 'idle', text: capitalize(task.state) };
+  if (task.ended) return { tone: task.failed ? 'bad' : 'idle', text: capitalize(task.state) };
   if (state.nodes.get(task.node)?.state === 'down') return { tone: 'bad', text: 'Host down' };
-  if (!isWanted(task)) return { tone: 'idle', text: 'Stopping' };
-  if (task.state === 'running') return task.unready ? { tone: 'warn', text: 'Not ready' } : { tone: 'ok', text: 'Running' };
+  if (task.unwanted) return { tone: 'idle', text: 'Stopping' };
+  if (task.unready) return { tone: 'warn', text: 'Not ready' };
+  if (task.state === 'running') return hasUnwantedVersion(task) ? { tone: 'warn', text: task.outdated ? 'To roll back' : 'Update failed' } : { tone: 'ok', text: 'Running' };
   // The engine's state "ready" means created but not started, which reads as the opposite.
   return { tone: task.error ? 'warn' : 'busy', text: task.state === 'ready' ? 'Waiting to start' : capitalize(task.state) };
 }
@@ -56,7 +53,7 @@ export function isRetired(node) {
 
 /** How many tasks a drain has yet to move or stop. @param {Node} node */
 export function tasksToDrain(node) {
-  return node.availability === 'drain' && node.state === 'ready' ? tasksOfNode(node.id).filter((task) => !hasEnded(task)).length : 0;
+  return node.availability === 'drain' && node.state === 'ready' ? tasksOfNode(node.id).filter((task) => !task.ended).length : 0;
 }
 
 /** @param {Node} node @returns {Status} */
@@ -70,7 +67,13 @@ export function nodeStatus(node) {
   if (node.faults.length > 0) return { tone: 'warn', text: 'Impaired' };
   if (node.availability === 'drain') return tasksToDrain(node) > 0 ? { tone: 'busy', text: 'Draining' } : { tone: 'idle', text: 'Drained' };
   if (node.availability === 'pause') return { tone: 'idle', text: 'Paused' };
-  return { tone: findingsOf(node)[0]?.[0] ?? 'ok', text: 'Ready' };
+  return withProblems(node, { tone: 'ok', text: 'Ready' });
+}
+
+/** Lets the worst open problem overrule a better status. @param {Node | Service} subject @param {Status} own @returns {Status} */
+function withProblems(subject, own) {
+  const tone = problemsOf(subject).map(({ Severity }) => TONES[Severity])[0] ?? own.tone;
+  return SEVERITY[tone] < SEVERITY[own.tone] ? { tone, text: own.tone === 'ok' && isProblem({ tone }) ? 'Has a problem' : own.text } : own;
 }
 
 /** @param {Service} service */
@@ -85,7 +88,7 @@ export function isRolling(service) {
 
 /** How many replicas run the current spec. @param {Service} service */
 export function updatedReplicas(service) {
-  return tasksOfService(service.id).filter((task) => task.state === 'running' && isWanted(task) && !task.outdated).length;
+  return tasksOfService(service.id).filter((task) => task.state === 'running' && !task.unwanted && !task.outdated).length;
 }
 
 /** How many replicas have exited for good and with success, as a Compose project's migration does. @param {Service} service */
@@ -106,15 +109,8 @@ const VERDICT_TONES = {
 
 /** @param {Service} service @returns {Status} */
 export function serviceStatus(service) {
-  const own = VERDICT_TONES[service.state] ?? 'warn';
-  const listed = findingsOf(service)[0]?.[0] ?? own;
   const text = service.state === 'awaits-promotion' ? 'Awaiting promotion' : capitalize(service.state.replace('-', ' '));
-  return { tone: SEVERITY[listed] < SEVERITY[own] ? listed : own, text };
-}
-
-/** @param {Service} service */
-export function serviceReason(service) {
-  return findingsOf(service)[0]?.[2] || service.cause;
+  return withProblems(service, { tone: VERDICT_TONES[service.state] ?? 'warn', text });
 }
 
 /** @type {Record<string, string>} */

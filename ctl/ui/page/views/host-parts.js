@@ -4,7 +4,7 @@ import { h } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
 import { health } from '../health.js';
 import { tasksOfNode } from '../state.js';
-import { SEVERITY, hasEnded, hasFailed, isWanted, taskName, taskReason, taskStatus } from '../status.js';
+import { SEVERITY, taskName, taskReason, taskStatus } from '../status.js';
 import { href, icon, meter, tag } from '../widgets.js';
 
 /** @typedef {import('../types.js').Node} Node */
@@ -15,7 +15,7 @@ const NEARLY_FULL_PERCENT = 90;
 
 /** The tasks that have not ended, and failed ones that nothing replaces. @param {string} nodeId */
 export function currentTasks(nodeId) {
-  return tasksOfNode(nodeId).filter((task) => !hasEnded(task) || (hasFailed(task) && isWanted(task)));
+  return tasksOfNode(nodeId).filter((task) => !task.ended || (task.failed && !task.unwanted));
 }
 
 /** Tasks with their names and states, problems first. @param {Task[]} tasks */

@@ -3,9 +3,9 @@
 import { nodeActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, compareNames, number, plural } from '../format.js';
-import { absent, findingsOf, report, sentence } from '../problems.js';
+import { absent, problemNotice, problemsOf, sentence } from '../problems.js';
 import { state, tasksOfNode } from '../state.js';
-import { nodeName, nodeStatus, taskReason, taskStatus } from '../status.js';
+import { isServing, nodeName, nodeStatus, taskReason } from '../status.js';
 import { badge, card, empty, facts, href, listControls, matches, notice, pageHead, table, tag, timeAgo } from '../widgets.js';
 import { currentTasks, describeTasks, resourceStats, roleTag, stat } from './host-parts.js';
 
@@ -21,7 +21,7 @@ const AVAILABILITY = { active: 'It gets new tasks while it is ready', pause: 'It
 /** @param {Node} node */
 function hostStats(node) {
   const tasks = currentTasks(node.id);
-  const running = tasks.filter((task) => taskStatus(task).tone === 'ok').length;
+  const running = tasks.filter(isServing).length;
   return h('div', { key: 'stats', class: 'stats' },
     stat('Tasks running', [number(running), h('small', null, ` of ${number(tasks.length)}`)],
       h('span', { class: 'muted small' }, node.maxTasks ? `The limit is ${plural(node.maxTasks, 'task')}` : 'No limit')),
@@ -114,9 +114,9 @@ export function mount(root, { id }) {
     const { tone, text } = nodeStatus(node);
     patch(root,
       pageHead(nodeName(id), { crumbs: CRUMBS, badges: [roleTag(node), badge(tone, text)], actions: nodeActions(node) }),
-      node.unfitFor && !report.Problems.some(({ ID, Code }) => ID === node.id && Code === 'node-unfit')
+      node.unfitFor && !problemsOf(node).some(({ Code }) => Code === 'node-unfit')
         ? notice('bad', h('strong', null, `This host is unfit for ${node.unfitFor}.`), ' ', sentence(node.unfitReason ?? '')) : null,
-      findingsOf(node).map(([severity, what, reason]) => notice(severity, h('strong', null, `This host ${what}.`), ' ', sentence(reason))),
+      problemsOf(node).map(problemNotice),
       hostStats(node),
       tasksCard(),
       h('div', { key: 'details', class: 'columns' }, detailsCard(node), h('div', { class: 'column host-side' }, labelsCard(node), volumesCard(node))));

@@ -4,7 +4,7 @@ import { stream } from '../api.js';
 import { h, patch } from '../dom.js';
 import { capitalize, clock, compareNames, dateAndTime, number, plural, shortId } from '../format.js';
 import { state, tasksOfService } from '../state.js';
-import { hasEnded, nodeName, taskName } from '../status.js';
+import { nodeName, taskName } from '../status.js';
 import { empty } from '../widgets.js';
 import { logQuery } from './log-query.js';
 import { colorOf, shortName } from './tasks.js';
@@ -134,11 +134,11 @@ export function logsPanel(services, source, owner) {
   function choices() {
     const all = services();
     const tasks = all.flatMap((service) => tasksOfService(service.id)).filter((task) => task.node)
-      .sort((a, b) => Number(hasEnded(a)) - Number(hasEnded(b)) || compareNames(taskName(a), taskName(b)) || b.since - a.since)
+      .sort((a, b) => Number(a.ended) - Number(b.ended) || compareNames(taskName(a), taskName(b)) || b.since - a.since)
       .filter((task, index) => index < CHOICES_MAX || task.id === source);
     const pairs = [['', all.length > 1 ? 'All services' : 'All tasks'],
       ...(all.length > 1 ? all.map((service) => [service.id, service.name]) : []),
-      ...tasks.map((task) => [task.id, `${shortName(task)} on ${nodeName(task.node)}${hasEnded(task) ? ` (${task.state})` : ''}`])];
+      ...tasks.map((task) => [task.id, `${shortName(task)} on ${nodeName(task.node)}${task.ended ? ` (${task.state})` : ''}`])];
     if (!pairs.some(([id]) => id === source)) pairs.push([source, `${shortId(source)} (removed)`]);
     return pairs.map(([id, text]) => h('option', { key: id, value: id, selected: id === source }, text));
   }

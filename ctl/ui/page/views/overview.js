@@ -1,12 +1,12 @@
 // The overview: whether everything is well, the cluster's totals, and the hosts with their tasks.
 
 import { h, patch } from '../dom.js';
-import { capitalize, compareNames, number, plural } from '../format.js';
+import { compareNames, number, plural } from '../format.js';
 import { health } from '../health.js';
-import { TONES, absent, isStale, report } from '../problems.js';
+import { TONES, absent, isStale, problemLines, problemNotice, report } from '../problems.js';
 import { state } from '../state.js';
 import {
-  SEVERITY, isProblem, isRolling, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
+  SEVERITY, isProblem, isRolling, isServing, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
   updatedReplicas,
 } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, pageHead, showMore } from '../widgets.js';
@@ -26,18 +26,15 @@ const ACTIVITIES_MAX = 5;
 const TILES_PER_HOST = 12;
 
 /** @type {[Tone, string][]} */
-const LEGEND = [['ok', 'Running'], ['busy', 'Starting'], ['warn', 'Waiting or not ready'], ['bad', 'Failed or lost'], ['idle', 'Stopping']];
+const LEGEND = [['ok', 'Running'], ['busy', 'Starting'], ['warn', 'Waiting, not ready or of a failed update'], ['bad', 'Failed or lost'], ['idle', 'Stopping']];
 
 /** @param {number} busy how many services are starting or updating @returns {[Tone, string, string]} */
 function verdict(busy) {
-  const total = report.Problems.length + report.Omitted;
-  const [worst] = report.Problems;
   const unchecked = report.Unchecked.join(' ');
   if (state.outage || isStale()) return ['warn', 'The current state is unknown', unchecked];
   if (report.Frozen) {
     return ['bad', "The cluster's state is frozen", `What is shown may be out of date, and the tasks of a failed host are not replaced. ${unchecked}`];
   }
-  if (worst) return [TONES[worst.Severity], `${plural(total, 'problem needs', 'problems need')} attention`, unchecked];
   if (!report.Healthy) return ['warn', 'Not everything was checked', unchecked];
   if (report.FloatingAddresses.some(({ State }) => State !== 'held')) return ['ok', 'No problem is known', 'A floating address has not arrived yet.'];
   if (busy > 0) return ['ok', 'No problems', `${plural(busy, 'service is', 'services are')} starting, updating or running a job.`];
@@ -69,34 +66,22 @@ function activityList() {
       h('span', null, `${kind} `, h('strong', null, name), ` ${what}`), h('span', { class: 'muted' }, detail))));
     if (rows.length === ACTIVITIES_MAX) break;
   }
-  return rows.length > 0 && h('ul', { key: 'activities', class: 'problems', 'aria-label': 'Under way' }, rows);
+  return rows.length > 0 && h('ul', { key: 'activities', class: 'activities', 'aria-label': 'Under way' }, rows);
 }
 
-/** @param {import('../problems.js').Problem} problem */
-function problemRow({ Code, Severity, Kind, ID, Name: name, Summary, Detail: reason }) {
-  const tone = TONES[Severity];
-  const kind = Kind === 'node' ? 'Host' : capitalize(Kind);
-  const path = { node: ['hosts', ID], service: ['services', ID], volume: ['volumes'], mirror: ['volumes'], network: ['networks'] }[Kind] ?? [];
-  const link = Code === 'path-failing' ? href('networks') : href(...path);
-  return h('li', { key: `${Code} ${ID}` },
-    h('a', { class: `problem ${tone}`, href: link }, icon(tone),
-      h('span', null, `${kind} `, h('strong', null, name), ` ${Summary}`),
-      h('span', { class: 'reason muted', title: reason }, reason)));
-}
-
-/** @param {number} busy @param {number} limit @param {() => void} onMore */
+/** The banner is the worst problem, unless the list may be out of date. @param {number} busy @param {number} limit @param {() => void} onMore */
 function healthCard(busy, limit, onMore) {
-  const [tone, title, text] = verdict(busy);
-  const found = report.Problems;
+  const worst = !state.outage && !isStale() && !report.Frozen && report.Problems[0];
+  const [tone, title, text] = worst ? [TONES[worst.Severity], '', report.Unchecked.join(' ')] : verdict(busy);
+  const notes = [text && h('p', null, text),
+    ...report.FloatingAddresses.map(({ Address, Node, State }) => h('p', null, 'The floating address ', h('code', null, Address),
+      { held: ` is held by ${Node}.`, moving: ` is moving to ${Node}.`, unheld: ' has no holder.' }[State])),
+    report.NoBackups && !worst && h('p', null, 'The cluster makes no backups by itself. Set them up with ', h('code', null, 'ctl backup configure'), '.')];
   return h('section', { class: 'card health' },
     h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone)),
-      h('div', { role: 'status' }, h('h2', null, title), text && h('p', { class: 'muted' }, text),
-        ...report.FloatingAddresses.map(({ Address, Node, State }) => h('p', { class: 'muted' }, 'The floating address ', h('code', null, Address),
-          { held: ` is held by ${Node}.`, moving: ` is moving to ${Node}.`, unheld: ' has no holder.' }[State])),
-        report.NoBackups && h('p', { class: 'muted' }, 'The cluster makes no backups by itself. Set them up with ', h('code', null, 'ctl backup configure'), '.'))),
-    found.length > 0 && h('ul', { class: 'problems' }, found.slice(0, limit).map(problemRow)),
-    showMore(limit, found.length, onMore),
-    activityList());
+      h('div', { role: 'status' }, worst ? problemLines(worst, 'h2') : [h('h2', null, title), h('div', { class: 'muted' }, notes)])),
+    report.Problems.slice(worst ? 1 : 0, limit).map(problemNotice), showMore(limit, report.Problems.length, onMore),
+    activityList(), worst && h('div', { class: 'notes muted small' }, notes));
 }
 
 /** @param {number} part @param {number} whole */
@@ -126,13 +111,9 @@ function totals(nodes) {
   const reachable = managers.filter((node) => node.reachability === 'reachable').length;
   const leader = nodes.find((node) => node.leader);
   const stacks = new Set([...state.services.values()].map((service) => service.stack).filter(Boolean));
-  let running = 0;
-  let starting = 0;
-  for (const task of state.tasks.values()) {
-    const { tone } = taskStatus(task);
-    if (tone === 'ok') running++;
-    else if (tone === 'busy' || tone === 'warn') starting++;
-  }
+  const live = [...state.tasks.values()].filter((task) => !['bad', 'idle'].includes(taskStatus(task).tone));
+  const running = live.filter(isServing).length;
+  const starting = live.length - running;
   return h('div', { class: 'stats totals' },
     stat('Hosts ready', ratio(ready.length, nodes.length), note(hostsNote(nodes))),
     stat('Services healthy', ratio(healthy.length, meantToRun.length), note(plural(stacks.size, 'stack'))),

@@ -2,7 +2,7 @@
 
 import { h } from '../dom.js';
 import { ago, capitalize, compareNames, dateAndTime } from '../format.js';
-import { TONES, isStale, report, sentence } from '../problems.js';
+import { TONES, isStale, problemLines, report, sentence } from '../problems.js';
 import { state } from '../state.js';
 import { badge, card } from '../widgets.js';
 import { remote } from './remote.js';
@@ -35,8 +35,8 @@ function remark(...text) {
 /** @param {RegExp} codes @param {(string | undefined)[]} ids */
 function problems(codes, ids) {
   if (isStale()) return remark('The list of problems is not current.');
-  return report.Problems.filter(({ Code, Kind, ID }) => codes.test(Code) && (Kind === 'cluster' || ids.includes(ID))).map(({ Severity, Kind, Name, Summary, Detail }) =>
-    h('li', null, h('p', { class: `toned ${TONES[Severity]}` }, `${capitalize(Kind)} ${Name} ${Summary}`), h('p', { class: 'small muted' }, sentence(Detail))));
+  return report.Problems.filter(({ Code, Kind, ID }) => codes.test(Code) && (Kind === 'cluster' || ids.includes(ID)))
+    .map((problem) => h('li', { class: `toned ${TONES[problem.Severity]}` }, problemLines(problem)));
 }
 
 /** @param {Backups} backups @param {Volume[]} volumes */

@@ -3,7 +3,7 @@
 import { serviceActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, imageName, number, plural, shortId } from '../format.js';
-import { absent } from '../problems.js';
+import { absent, problemNotice, problemsOf } from '../problems.js';
 import { state, tasksOfService } from '../state.js';
 import { finishedReplicas, isJob, serviceStatus } from '../status.js';
 import { badge, card, empty, facts, href, meter, notice, pageHead, tabs, tag, timeAgo } from '../widgets.js';
@@ -83,6 +83,7 @@ function mountService(root, id, tab, task) {
   function overview(service) {
     return [
       service.error && h('div', { key: 'error' }, notice('bad', capitalize(service.error))),
+      ...problemsOf(service).map(problemNotice),
       updateCard(service),
       h('div', { class: 'summary', key: 'summary' }, why.draw(service, traffic.failing()), details(service, settings.build(service))),
       traffic.draw(service),

@@ -1,10 +1,10 @@
 // The list of services, grouped by stack.
 
 import { h, patch } from '../dom.js';
-import { compareNames, imageName, number, plural } from '../format.js';
-import { absent, sentence } from '../problems.js';
+import { capitalize, compareNames, imageName, number, plural } from '../format.js';
+import { absent, causeOf, problemsOf, sentence } from '../problems.js';
 import { state } from '../state.js';
-import { SEVERITY, finishedReplicas, isJob, isProblem, isRolling, serviceReason, serviceStatus, updatedReplicas } from '../status.js';
+import { SEVERITY, finishedReplicas, isJob, isProblem, isRolling, serviceStatus, updatedReplicas } from '../status.js';
 import { badge, empty, href, icon, listControls, matches, meter, pageHead, table, tag } from '../widgets.js';
 
 /** @typedef {import('../types.js').Service} Service */
@@ -42,7 +42,8 @@ function updateProgress(service) {
 /** @param {Entry} entry */
 function serviceRow(entry) {
   const { service, tone, text } = entry;
-  const reason = sentence(serviceReason(service));
+  const [worst] = problemsOf(service);
+  const reason = worst ? `${capitalize(worst.Summary)}. ${causeOf(worst)}` : sentence(service.cause);
   return h('tr', { key: service.id, class: 'service' },
     h('td', null,
       h('div', { class: 'row' }, h('a', { class: 'name wrap', href: href('services', service.id) }, service.name),

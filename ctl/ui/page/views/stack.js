@@ -3,8 +3,9 @@
 import { stackActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { compareNames, imageName, number, plural } from '../format.js';
+import { problemNotice, problemsOf } from '../problems.js';
 import { state } from '../state.js';
-import { SEVERITY, finishedReplicas, serviceReason, serviceStatus } from '../status.js';
+import { SEVERITY, finishedReplicas, serviceStatus } from '../status.js';
 import { badge, card, href, pageHead, showMore, table } from '../widgets.js';
 import { historyPanel } from './history.js';
 import { logsPanel } from './logs.js';
@@ -16,12 +17,12 @@ import { usagePanel } from './usage.js';
 
 /** @typedef {import('../types.js').Service} Service */
 
-const UPDATES_MAX = 5;
+const CARDS_MAX = 5;
 
 /** @param {Service} service */
 function serviceRow(service) {
   const { tone, text } = serviceStatus(service);
-  const reason = serviceReason(service);
+  const reason = problemsOf(service).length === 0 && service.cause;
   return h('tr', { key: service.id },
     h('td', null, h('a', { class: 'task-name', href: href('services', service.id) }, h('strong', null, nameInStack(service)))),
     h('td', null, badge(tone, text), reason && h('p', { class: 'small muted wrap task-error' }, reason)),
@@ -59,10 +60,11 @@ export function mount(root, { name, tab = '' }) {
 
   function overview() {
     return [
+      ...problemsOf(...members).slice(0, CARDS_MAX).map(problemNotice),
       h('div', { key: 'services', id: 'stack-services' },
         card('Services', table(['Service', 'State', 'Replicas', 'Image', 'Ports'], members.slice(0, limit).map(serviceRow)),
           showMore(limit, members.length, () => { limit *= 2; update(); }))),
-      ...members.map((service) => updateCard(service, true)).filter(Boolean).slice(0, UPDATES_MAX),
+      ...members.map((service) => updateCard(service, true)).filter(Boolean).slice(0, CARDS_MAX),
       timeline.draw(),
       safeguards.draw(members),
       usage.draw(),

@@ -3,7 +3,7 @@
 import { h } from '../dom.js';
 import { capitalize, compareNames, duration, number, plural, shortId } from '../format.js';
 import { state, tasksOfService } from '../state.js';
-import { SEVERITY, hasEnded, hasFailed, isRolling, isWanted, nodeName, taskName, taskStatus, updatedReplicas } from '../status.js';
+import { SEVERITY, isRolling, nodeName, taskName, taskReason, taskStatus, updatedReplicas } from '../status.js';
 import { badge, card, empty, href, meter, notice, showMore, table, tag, timeAgo } from '../widgets.js';
 
 /**
@@ -37,7 +37,7 @@ export function colorOf(task, services) {
 
 /** @param {Task} task */
 function isCurrent(task) {
-  return isWanted(task) ? !hasEnded(task) || task.state === 'complete' : !hasEnded(task) && state.nodes.get(task.node)?.state !== 'down';
+  return task.unwanted ? !task.ended && state.nodes.get(task.node)?.state !== 'down' : !task.ended || task.state === 'complete';
 }
 
 /** @param {string} label @param {Task[]} tasks @param {string} kind */
@@ -52,27 +52,26 @@ function lane(label, tasks, kind) {
     h('div', null, tasks.slice(0, TILES_MAX).map(tile), tasks.length > TILES_MAX && h('span', { class: 'muted small' }, `and ${number(tasks.length - TILES_MAX)} more`)));
 }
 
-/** @param {Service} service @returns {[import('../widgets.js').Tone, string, string]} a tone, a title and what to do */
+/** @param {Service} service @returns {[import('../widgets.js').Tone, string]} */
 function updatePhase(service) {
-  if (service.canary === 'waiting') return ['busy', 'The canaries await promotion', `ctl service promote ${service.name}`];
-  if (service.updateState === 'paused') return ['bad', 'The update is paused', `ctl service rollback ${service.name}`];
-  if (service.updateState === 'rollback_paused') return ['bad', 'The rollback is paused', `ctl service history ${service.name}`];
-  if (service.updateState === 'rollback_started') return ['warn', 'Rolling back', ''];
-  return ['busy', service.canary ? 'Starting the canaries' : 'Rolling update', ''];
+  if (service.canary === 'waiting') return ['busy', 'The canaries await promotion'];
+  if (service.updateState.endsWith('paused')) return ['bad', `The ${service.updateState === 'paused' ? 'update' : 'rollback'} is paused`];
+  if (service.updateState === 'rollback_started') return ['warn', 'Rolling back'];
+  return ['busy', service.canary ? 'Starting the canaries' : 'Rolling update'];
 }
 
-/** Shows an update that is under way, or a rollback that ended a moment ago. @param {Service} service @param {boolean} [named] */
+/** Shows an update that is under way, or a requested rollback that ended a moment ago. @param {Service} service @param {boolean} [named] */
 export function updateCard(service, named) {
   const name = named && h('a', { href: href('services', service.id) }, nameInStack(service));
   if (!isRolling(service)) {
-    return service.updateState === 'rollback_completed' && Date.now() - service.updateCompletedAt < RECENT_MS
+    return service.updateState === 'rollback_completed' && service.state !== 'rolled-back' && Date.now() - service.updateCompletedAt < RECENT_MS
       && h('div', { key: `rollback-${service.id}` }, notice('warn', name || 'The service', ' was rolled back ', timeAgo(service.updateCompletedAt), '. ',
         h('a', { href: href('services', service.id, 'history') }, 'See the history')));
   }
-  const [tone, title, command] = updatePhase(service);
+  const [tone, title] = updatePhase(service);
   const all = tasksOfService(service.id).sort((a, b) => a.slot - b.slot || a.since - b.since);
   const fresh = all.filter((task) => !task.outdated && isCurrent(task));
-  const failed = all.filter((task) => hasFailed(task) && task.since >= service.updateStartedAt).sort((a, b) => b.since - a.since);
+  const failed = all.filter((task) => task.failed && task.since >= service.updateStartedAt).sort((a, b) => b.since - a.since);
   const done = Math.min(updatedReplicas(service), service.wanted);
   const back = service.updateState.startsWith('rollback');
   return h('section', { class: `card rollout ${tone}`, key: `update-${service.id}` },
@@ -86,8 +85,7 @@ export function updateCard(service, named) {
         lane(back ? 'Restored' : service.canary ? 'Canary' : 'New', fresh, 'new'),
         lane(back ? 'To restore' : 'Old', all.filter((task) => task.outdated && isCurrent(task)), 'old'),
         failed.length > 0 && lane('Failed', failed, 'new')),
-      failed[0]?.error && h('p', { class: 'toned bad wrap' }, `${shortName(failed[0])}: ${failed[0].error}`),
-      command && h('code', { class: 'command' }, command)));
+      failed[0]?.error && h('p', { class: 'toned bad wrap' }, `${shortName(failed[0])}: ${failed[0].error}`)));
 }
 
 /** @param {{cpu: (tasks: Task[]) => string, memory: (tasks: Task[]) => string}} usage @param {() => void} redraw */
@@ -99,12 +97,11 @@ export function taskTable(usage, redraw) {
   function row(task) {
     const { tone, text } = taskStatus(task);
     const service = state.services.get(task.service);
-    const detail = task.error || (task.exitCode ? `Exit code ${task.exitCode}` : '');
     return h('tr', { key: task.id },
       h('td', null, h('span', { class: 'row' }, h('strong', { class: 'task-name' }, shortName(task)),
-        service && isRolling(service) && !hasEnded(task) && tag(task.outdated ? 'old' : service.canary ? 'canary' : 'new')),
+        service && isRolling(service) && !task.ended && tag(task.outdated ? 'old' : service.canary ? 'canary' : 'new')),
       h('span', { class: 'mono muted line wide-only' }, shortId(task.id))),
-      h('td', null, badge(tone, text), detail && h('p', { class: 'small muted wrap task-error' }, detail)),
+      h('td', null, badge(tone, text), taskReason(task) && h('p', { class: 'small muted wrap task-error' }, taskReason(task))),
       h('td', null, task.node ? h('a', { href: href('hosts', task.node) }, nodeName(task.node)) : '–'),
       h('td', { class: 'nowrap' }, usage.cpu([task])),
       h('td', { class: 'nowrap' }, usage.memory([task])),

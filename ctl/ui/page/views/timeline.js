@@ -1,4 +1,4 @@
-// What has happened during the last day, beside the requests of that day.
+// What has happened during the last day or hour, beside the requests of that time.
 
 import { h, svg } from '../dom.js';
 import { capitalize, clock, number, plural, timeOfDay } from '../format.js';
@@ -15,7 +15,8 @@ import { remote } from './remote.js';
  * @typedef {{Entries: Entry[], Traffic: Count[], Gaps: string[], Now: number}} Timeline
  */
 
-const DAY_MS = 24 * 60 * MINUTE_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
 const STEP_MS = 5 * MINUTE_MS;
 const PAUSE_MS = 10000;
 const ROWS = 50;
@@ -35,9 +36,9 @@ function entryRow(entry) {
     h('p', { class: 'row small muted' }, h('time', null, clock(StartedAt)), Services.map((service) => logsLink(entry, service)))));
 }
 
-/** @param {Count[]} counts @param {Entry[]} entries @param {number} now */
-function chart(counts, entries, now) {
-  const x = (/** @type {number} */ time) => Math.min(100, Math.max(0, 100 - (100 * (now - time)) / DAY_MS)).toFixed(2);
+/** @param {Count[]} counts @param {Entry[]} entries @param {number} now @param {number} span */
+function chart(counts, entries, now, span) {
+  const x = (/** @type {number} */ time) => Math.min(100, Math.max(0, 100 - (100 * (now - time)) / span)).toFixed(2);
   const total = (/** @type {Count[]} */ some, /** @type {'Requests' | 'Failed'} */ key) => some.reduce((sum, count) => sum + count[key], 0);
   /** @type {Record<string, Count[]>} */
   const byTime = {};
@@ -50,13 +51,18 @@ function chart(counts, entries, now) {
   // A mark has a stroke of a fixed width, so that seconds stay visible in a day.
   const marks = (/** @type {string} */ type, /** @type {(end: string) => string} */ shape) => entries.filter(({ Type }) => Type === type).map(({ StartedAt, EndedAt, Text }) =>
     svg('path', { class: type, d: `M${x(Date.parse(StartedAt))} ${shape(x(EndedAt ? Date.parse(EndedAt) : now))}` }, svg('title', null, `${clock(StartedAt)}: ${Text}`)));
-  const ticks = [4, 3, 2, 1, 0].map((quarters) => timeOfDay(now - (quarters * DAY_MS) / 4).slice(0, 5));
+  const ticks = [4, 3, 2, 1, 0].map((quarters) => timeOfDay(now - (quarters * span) / 4).slice(0, 5));
   return h('div', { class: 'card-body chart' },
-    plot({ label: 'Requests, failures and releases of the last 24 hours', span: DAY_MS, top, text: number, ticks },
+    plot({ label: 'Requests, failures and releases', span, top, text: number, ticks },
       bars('Requests'), marks('release', () => '0V100'), bars('Failed'), marks('failed-requests', (end) => `-4H${end}`)),
     h('ul', { class: 'legend' }, h('li', { class: 'series-0' }, 'Requests', h('b', null, steps[0] ? number(total(counts, 'Requests')) : '–')),
       h('li', { class: 'series-bad' }, 'Failed', h('b', null, steps[0] ? number(total(counts, 'Failed')) : '–')), h('li', { class: 'release-key' }, 'Release')),
     h('p', { class: 'whole muted' }, 'A bar is five minutes of HTTPS requests; the last minute is not counted yet. Red dots show when requests failed.'));
+}
+
+/** An old warning is no incident. */
+function isIncident() {
+  return report.Problems.some(({ Severity, StartedAt }) => Severity === 'critical' || (Severity === 'warning' && Date.now() - Date.parse(StartedAt) < HOUR_MS));
 }
 
 /** @param {string | null} stack null for the whole cluster @param {() => void} redraw */
@@ -65,13 +71,15 @@ export function timelinePanel(stack, redraw) {
   const answer = remote('/api/timeline', redraw, () => PAUSE_MS);
   const isOwn = (/** @type {Entry | Count} */ { Stack }) => stack === null || Stack === stack;
   let limit = ROWS;
+  let chosenSpan = 0;
 
-  /** @param {Timeline} timeline */
-  function body({ Entries, Traffic, Now }) {
+  /** @param {Timeline} timeline @param {number} span */
+  function body({ Entries, Traffic, Now }, span) {
     // What a host did at that time may be the cause of a project's trouble.
     const incidents = new Set(Entries.filter(isOwn).map(({ Incident }) => Incident));
-    const entries = Entries.filter((entry) => isOwn(entry) || (['node', 'cluster'].includes(entry.Kind) && incidents.has(entry.Incident))).reverse();
-    return h('div', { class: 'day' }, chart(Traffic.filter(isOwn), entries, Now),
+    const entries = Entries.filter((entry) => isOwn(entry) || (['node', 'cluster'].includes(entry.Kind) && incidents.has(entry.Incident)))
+      .filter(({ EndedAt }) => !EndedAt || Date.parse(EndedAt) > Now - span).reverse();
+    return h('div', { class: 'day' }, chart(Traffic.filter((count) => isOwn(count) && Date.parse(count.At) + STEP_MS > Now - span), entries, Now, span),
       h('div', { class: 'entries' }, entries.length > 0 ? h('ol', null, entries.slice(0, limit).map(entryRow)) : empty('Nothing was recorded'),
         showMore(limit, entries.length, () => { limit += ROWS; redraw(); })));
   }
@@ -81,8 +89,12 @@ export function timelinePanel(stack, redraw) {
       if (!document.hidden) answer.want(`${Math.floor(Date.now() / MINUTE_MS)} ${report.Problems.length}`);
       const { value, error } = answer;
       const gaps = [...value?.Gaps ?? [], (error || state.outage) && `The timeline cannot be read now. ${capitalize(error)}`];
-      return h('div', { id: 'timeline', key: 'timeline' }, card(['The last 24 hours', value && h('span', { class: 'head-note' }, `As of ${clock(value.Now)}`)],
-        value ? body(value) : !error && empty('Loading…'), gaps.map((text) => text && h('p', { class: 'missing small toned warn' }, text))));
+      const span = chosenSpan || (isIncident() ? HOUR_MS : DAY_MS);
+      const other = h('button', { class: 'button compact', type: 'button', onclick() { chosenSpan = span === DAY_MS ? HOUR_MS : DAY_MS; redraw(); } },
+        span === DAY_MS ? 'Show the last hour' : 'Show 24 hours');
+      return h('div', { id: 'timeline', key: 'timeline' },
+        card([span === DAY_MS ? 'The last 24 hours' : 'The last hour', h('span', { class: 'head-note' }, value && `As of ${clock(value.Now)}`), other],
+          value ? body(value, span) : !error && empty('Loading…'), gaps.map((text) => text && h('p', { class: 'missing small toned warn' }, text))));
     },
     close: answer.close,
   };

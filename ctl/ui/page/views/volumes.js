@@ -3,15 +3,15 @@
 import { failoverAction } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, compareNames, number, plural } from '../format.js';
-import { absent, findingsOf, sentence } from '../problems.js';
+import { absent, problemNotice, problemsOf } from '../problems.js';
 import { state } from '../state.js';
 import { movePhase } from '../status.js';
-import { badge, empty, filterBox, matches, notice, pageHead, showMore, timeAgo } from '../widgets.js';
+import { badge, empty, filterBox, matches, pageHead, showMore, timeAgo } from '../widgets.js';
 import { cell, hostLink, muted, PAGE_ROWS, records, serviceLinks } from './records.js';
 
 /** @typedef {import('../types.js').Volume} Volume */
 /** @typedef {{volume: Volume, users: import('../types.js').Service[], tone: import('../widgets.js').Tone, status: string,
- *   findings: import('../problems.js').Finding[]}} Row */
+ *   problems: import('../problems.js').Problem[]}} Row */
 
 const HEADINGS = ['Name', 'Status', 'Holder', 'Size', 'Used by', 'Standby', 'Last backup'];
 
@@ -22,24 +22,19 @@ const STATES = {
   claimed: ['ok', 'In use'], released: ['idle', 'Released'], unused: ['idle', 'Unused'],
 };
 
-/** @param {Row} row */
-function needsAttention({ findings }) {
-  return findings.length > 0;
-}
-
 /** @returns {Row[]} those that need attention first */
 function allRows() {
   const services = new Map([...state.services.values()].map((service) => [service.name, service]));
   return [...state.volumes.values()].map((volume) => {
     const users = [...new Set(volume.services)].flatMap((name) => services.get(name) ?? []);
     const [tone, status] = STATES[volume.state];
-    return { volume, users, tone, status, findings: [...findingsOf(volume), ...(volume.mirror ? findingsOf(volume.mirror) : [])] };
-  }).sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a))
+    return { volume, users, tone, status, problems: problemsOf(volume, volume.mirror) };
+  }).sort((a, b) => Number(b.problems.length > 0) - Number(a.problems.length > 0)
     || compareNames(a.volume.name, b.volume.name) || compareNames(a.volume.holderName, b.volume.holderName));
 }
 
 /** @param {Row} row */
-function rowView({ volume, users, tone, status, findings }) {
+function rowView({ volume, users, tone, status, problems }) {
   return [
     h('tr', { key: volume.id },
       h('td', null, h('strong', null, volume.name)),
@@ -53,9 +48,7 @@ function rowView({ volume, users, tone, status, findings }) {
         : !volume.standby ? muted('None') : volume.standbyReachable ? volume.standby : badge('warn', `${volume.standby}: out of reach`),
         volume.standbyAt > 0 && h('span', { class: 'muted' }, ', copied ', timeAgo(volume.standbyAt)), failoverAction(volume)),
       cell('Last backup', volume.backedUpAt > 0 ? timeAgo(volume.backedUpAt) : muted('Never'))),
-    findings[0] && h('tr', { key: `${volume.id} errors`, class: 'detail' },
-      h('td', { colspan: HEADINGS.length }, notice(findings[0][0],
-        findings.map(([, what, reason]) => h('p', null, h('strong', null, `This volume ${what}.`), ' ', sentence(reason)))))),
+    problems[0] && h('tr', { key: `${volume.id} errors`, class: 'detail' }, h('td', { colspan: HEADINGS.length }, problems.map(problemNotice))),
   ];
 }
 
@@ -72,7 +65,7 @@ function summary(rows) {
       ? stat('Safe on a mirror', count((row) => row.volume.mirror?.safe), ofAll)
       : stat('With a standby copy', count((row) => row.volume.standbyReachable), ofAll),
     stat('With a backup', count((row) => row.volume.backedUpAt), ofAll),
-    stat('Need attention', count(needsAttention)));
+    stat('Need attention', count((row) => row.problems[0])));
 }
 
 /** @param {HTMLElement} root */
