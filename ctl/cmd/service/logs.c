@@ -12,7 +12,8 @@
 struct logs {
     struct log_lines lines;
     Skep__KeptLogSelector kept;
-    Skep__Service *service;
+    bool several;           /* services are named */
+    Skep__Service *service; /* the last one */
     struct objects nodes, tasks;
 };
 
@@ -42,6 +43,7 @@ static const char *label(struct log_lines *lines, struct context *c, const Skep_
     struct logs *l = CONTAINER_OF(lines, struct logs, lines);
     Skep__Task t = { .id = m->task_id, .service_id = m->service_id, .node_id = m->node_id };
     const Skep__Task *listed = objects_task(&l->tasks, m->task_id);
+    Skep__Service *service = l->service;
     Skep__Object *o = NULL;
 
     if (m->origin != NULL) {
@@ -53,7 +55,9 @@ static const char *label(struct log_lines *lines, struct context *c, const Skep_
         o->object_case == SKEP__OBJECT__OBJECT_TASK)
         listed = o->task;
     t.slot = listed != NULL ? listed->slot : 0;
-    return make_label(l, c->arena, &t, l->service != NULL ? service_name(l->service) : NULL);
+    if (l->several && service_get(c, m->service_id, &service, NULL) < 0)
+        service = NULL;
+    return make_label(l, c->arena, &t, service != NULL ? service_name(service) : NULL);
 }
 
 /* Labels are as wide as the widest will be, so that bars align from the start. */
@@ -77,25 +81,28 @@ static void guess_width(struct logs *l)
 static int find_removed(struct logs *l, char *ref, struct err *e)
 {
     struct ctl *c = l->lines.c;
+    Skep__KeptLogSelector own = SKEP__KEPT_LOG_SELECTOR__INIT;
 
-    LIST_ADD(&c->arena, l->kept.n_service_names, l->kept.service_names, ref);
-    bool exists = kept_logs_exist(c, &l->kept);
+    LIST_ADD(&c->arena, own.n_service_names, own.service_names, ref);
+    bool exists = kept_logs_exist(c, &own);
 
-    if (!exists && id_valid(ref)) {
-        l->kept.n_service_names = 0;
+    if (exists && l->lines.request.kept != NULL) {
+        LIST_ADD(&c->arena, l->kept.n_service_names, l->kept.service_names, ref);
+    } else if (!exists && !l->several && id_valid(ref)) {
         LIST_ADD(&c->arena, l->kept.n_task_ids, l->kept.task_ids, ref);
         exists = kept_logs_exist(c, &l->kept);
     }
     if (exists && l->lines.request.kept != NULL)
         return 0;
-    return err_set(e, ERR_NOT_FOUND, "no such task or service: %.80s%s", ref,
-                   exists ? "; " LOG_KEPT_HINT : "");
+    return err_set(e, ERR_NOT_FOUND, "no such %sservice: %.80s%s", l->several ? "" : "task or ",
+                   ref, exists ? "; " LOG_KEPT_HINT : "");
 }
 
-/* Finds a service, else a task. */
-static int find_target(struct logs *l, const char *ref, struct err *e)
+/* Finds a service, else a task. Kept logs cannot be selected by both at once. */
+static int find_target(struct ctl *ctl, const char *ref, void *logs, struct err *e)
 {
-    struct context *c = ctl_context(l->lines.c);
+    struct logs *l = logs;
+    struct context *c = ctl_context(ctl);
     Skep__LogsOpenRequest *q = &l->lines.request;
     Skep__Task *t = NULL;
     int rc = service_get(c, ref, &l->service, e);
@@ -104,19 +111,22 @@ static int find_target(struct logs *l, const char *ref, struct err *e)
         LIST_ADD(c->arena, q->n_service_ids, q->service_ids, l->service->id);
         LIST_ADD(c->arena, l->kept.n_service_names, l->kept.service_names,
                  (char *)service_name(l->service));
-    } else if (rc == -ERR_NOT_FOUND && (rc = task_get(c, ref, &t, e)) == 0) {
+    } else if (rc == -ERR_NOT_FOUND && !l->several && (rc = task_get(c, ref, &t, e)) == 0) {
         q->task_ids = l->kept.task_ids = &t->id;
         q->n_task_ids = l->kept.n_task_ids = 1;
         if (service_get(c, t->service_id, &l->service, NULL) < 0)
             l->service = NULL;
     }
-    const Skep__TaskSpec *spec = l->service != NULL ? l->service->spec->task : NULL;
+    const Skep__TaskSpec *spec = l->service != NULL && !l->several ? l->service->spec->task : NULL;
 
     /* A terminal's lines have no label, as docker's. */
     l->lines.no_label |= spec != NULL && spec->container != NULL && spec->container->tty;
+    if (rc == 0)
+        guess_width(l);
     return rc == -ERR_NOT_FOUND ? find_removed(l, (char *)ref, e) : rc;
 }
 
+/* DEVIATION: docker takes only one service. */
 static int service_logs(struct ctl *c)
 {
     struct logs l = { .lines = { .c = c,
@@ -125,6 +135,7 @@ static int service_logs(struct ctl *c)
                                  .sorted = true,
                                  .timestamps = flags_bool(c->flags, "timestamps"),
                                  .no_label = flags_bool(c->flags, "raw") },
+                      .several = flags_arg_count(c->flags) > 1,
                       .kept = SKEP__KEPT_LOG_SELECTOR__INIT };
     struct err e = { 0 };
 
@@ -133,20 +144,18 @@ static int service_logs(struct ctl *c)
     l.lines.request.follow = flags_bool(c->flags, "follow");
     l.lines.request.details = flags_bool(c->flags, "details");
     int rc = log_options_read_range(c, &l.kept, &l.lines.request, &e);
+    const int status = rc < 0 ? ctl_error(c, rc, &e) : ctl_each(c, find_target, &l);
 
-    if (rc == 0)
-        rc = find_target(&l, flags_arg(c->flags, 0), &e);
-    if (rc == 0) {
-        guess_width(&l);
-        rc = log_lines_open(&l.lines, LOG_LINES_WAIT_MS, &e);
-    }
+    if (status != 0 && l.kept.n_service_names == 0) /* otherwise the others are shown */
+        return status;
+    rc = log_lines_open(&l.lines, LOG_LINES_WAIT_MS, &e);
     for (bool done = false; rc == 0 && !done;)
         rc = log_lines_print(&l.lines, &done, &e);
     bool whole =
         rc == 0 && log_reader_check(l.lines.reader, NULL) == 0; /* a warning said why not */
 
     log_lines_deinit(&l.lines);
-    return rc < 0 ? ctl_error(c, rc, &e) : whole ? 0 : CMD_EXIT_FAILED;
+    return rc < 0 ? ctl_error(c, rc, &e) : whole ? status : CMD_EXIT_FAILED;
 }
 
 static int prune_logs(struct ctl *c, const char *ref, void *ctx, struct err *e)
@@ -188,8 +197,8 @@ static int service_prune_logs(struct ctl *c)
 
 /* clang-format off */
 const struct cmd command_service_logs = {
-    .name = "service logs", .run = service_logs, ARGS(1, 1, "SERVICE|TASK"), .complete = "service",
-    .summary = "Fetch the logs of a service or task",
+    .name = "service logs", .run = service_logs, ARGS(1, CMD_ARGS_ANY, "SERVICE...|TASK"), .complete = "service",
+    .summary = "Fetch the logs of services or a task",
     .details = LOG_DETAILS " " TASKS,
     .examples = EXAMPLE("Follow a service, from the last 20 lines of each replica", "ctl service logs -f --tail 20 web")
                 EXAMPLE("Read the last hour of its second replica", "ctl service logs --since 1h web.2"),

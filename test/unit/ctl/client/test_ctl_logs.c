@@ -48,6 +48,32 @@ TEST(logs_are_lines)
     fake_deinit(&k);
 }
 
+TEST(several_services_have_their_own_labels)
+{
+    struct fake k = { 0 };
+    Skep__LogsReadResponse logs = SKEP__LOGS_READ_RESPONSE__INIT;
+    Skep__LogMessage one = SKEP__LOG_MESSAGE__INIT, *list[] = { &one };
+
+    fake_fill(&k);
+    one.task_id = (char *)"task100000000000000000000";
+    one.service_id = (char *)FAKE_WEB;
+    one.node_id = (char *)FAKE_NODE;
+    one.data = (ProtobufCBinaryData){ 2, (uint8_t *)"hi" };
+    logs.messages = list;
+    logs.n_messages = ARRAY_LEN(list);
+    logs.done = true;
+    k.logs = &logs;
+    fake_service(&k, FAKE_WEB)->spec->task->container->tty = true;
+    struct result r =
+        RUN(&k, "service", "logs", "--no-task-ids", "api9", "gone", "api9.1", "api10");
+
+    ck_assert_msg(strncmp(r.out, "api9.1@host-1 ", 14) == 0, "%s", r.out);
+    ck_assert_str_eq(r.err, "no such service: gone\nno such service: api9.1\n");
+    ck_assert_int_eq(r.status, 1);
+    result_free(&r);
+    fake_deinit(&k);
+}
+
 /* The leader that kept the subscription is gone: following goes on at the next one, without a line
  * lost or shown twice. Others are told. */
 TEST(following_survives_the_leader)
