@@ -74,10 +74,9 @@ const char *timeline_text(struct arena *a, const Skep__TimelineEntry *e)
         text =
             arena_printf(a, "%s for %s%s", text, span(a, e->lasted), e->count > 1 ? " in all" : "");
     if (e->count > 1)
-        text =
-            arena_printf(a, "%s, %s%u times within %s", text,
-                         TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL) ? "the last of " : "",
-                         e->count, span(a, MAX(p.ended_at, e->latest_at) - p.started_at));
+        text = arena_printf(a, "%s, %s%u times within %s", text,
+                            TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL) ? "one of " : "",
+                            e->count, span(a, MAX(p.ended_at, e->latest_at) - p.started_at));
     if (e->escalated_at != 0)
         text =
             arena_printf(a, "%s, critical after %s", text, span(a, e->escalated_at - p.started_at));
@@ -117,6 +116,9 @@ static bool covers(const Skep__TimelineEntry *by, const Skep__TimelineEntry *e)
         { "node-down", "node-disconnected" },
         { "node-down", "tasks-interrupted" },
         { "manager-unreachable", "node-disconnected" },
+        { "node-shut-down", "manager-unreachable" },
+        { "node-shut-down", "node-disconnected" },
+        { "node-returned", "tasks-interrupted" },
     };
 
     if (strcmp(by->what->id, e->what->id) != 0 &&

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "common/model/kept_logs.h"
-#include "common/text_list.h"
+#include "ctl/parse/parse.h"
 
 #define INDENT "            "
 
@@ -12,10 +12,11 @@ enum {
     INCIDENTS_MAX = 10,
     LINES_MAX = 20,
     NAMES_MAX = 3,
-    COMMANDS_MAX = 6,
+    SERVICES_MAX = 6,
     BURST_S = 15,
-    LOG_S = 60,
-    DAY_S = 24 * 3600
+    BEFORE_S = 60, /* a cause precedes its effect */
+    AFTER_S = 5,
+    WHOLE_LOG_S = 15 * 60,
 };
 
 struct incident {
@@ -29,37 +30,27 @@ static struct incident incident_of(Skep__TimelineEntry **at, size_t count)
     struct incident in = { at, count, at[0]->what };
 
     for (size_t i = 0; i < count; i++) {
-
         if (at[i]->what->severity > in.worst->severity)
             in.worst = at[i]->what;
     }
     return in;
 }
 
-/* Finds the entries around `index` that began at about one time. */
-static void find_burst(const struct incident *in, size_t index, size_t *ret_first, size_t *ret_end)
+static bool is_in_burst(const struct incident *in, size_t first, size_t index)
 {
-    *ret_first = 0;
-    for (*ret_end = 1; *ret_end < in->count; ++*ret_end) {
-        if (in->at[*ret_end]->what->started_at - in->at[*ret_first]->what->started_at <=
-            BURST_S * TEXT_NS_PER_S)
-            continue;
-        if (*ret_end > index)
-            return;
-        *ret_first = *ret_end;
-    }
+    return in->at[index]->what->started_at - in->at[first]->what->started_at <=
+           BURST_S * TEXT_NS_PER_S;
 }
 
-/* In a burst, the line of the worst problem of a code names the others, for which this returns
- * NULL. */
-static const char *line_of(struct arena *a, const struct incident *in, size_t index)
+/* In the burst that begins with the entry `first`, the line of the worst problem of a code names
+ * the others, for which this returns NULL. */
+static const char *line_of(struct arena *a, const struct incident *in, size_t first, size_t index)
 {
     const Skep__TimelineEntry *e = in->at[index];
     const char *names = "";
-    size_t others = 0, first, end;
+    size_t others = 0;
 
-    find_burst(in, index, &first, &end);
-    for (size_t i = first; i < end; i++) {
+    for (size_t i = first; i < in->count && is_in_burst(in, first, i); i++) {
         const Skep__Problem *p = in->at[i]->what;
 
         if (!TIMELINE_IS(e, PROBLEM) || strcmp(p->code, e->what->code) != 0 || i == index ||
@@ -76,111 +67,66 @@ static const char *line_of(struct arena *a, const struct incident *in, size_t in
     return arena_printf(a, "%s%s", timeline_text(a, e), problem_safe(a, names));
 }
 
-/* Says how likely the logs of an entry's service are to show the cause. */
-static enum blame { NONE, VICTIM, CHANGED, DIED } blame_of(const Skep__TimelineEntry *e)
+/* A release is suspected only of a fault of its own project that follows it. */
+static bool precedes_fault(const struct incident *in, const Skep__TimelineEntry *e)
 {
-    if (e->n_services == 0)
-        return NONE;
-    if (TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL))
-        return DIED;
-    if (TIMELINE_IS(e, PROBLEM) || TIMELINE_IS(e, FAILED_REQUESTS))
-        return problem_is_fault(e->what) ? VICTIM : NONE;
-    return e->n_services == 1 || problem_is_fault(e->what) ? CHANGED : VICTIM;
-}
-
-/* A release is a culprit only for a fault of its own project that follows it. May return NULL. */
-static const Skep__Problem *fault_of(const struct incident *in, const Skep__TimelineEntry *e)
-{
-    if (!TIMELINE_IS(e, RELEASE) || problem_is_fault(e->what))
-        return e->what;
     for (size_t i = 0; i < in->count && strcmp(e->what->code, "deployed") == 0; i++) {
         const Skep__Problem *p = in->at[i]->what;
         const int64_t after_ns = p->started_at - e->what->started_at;
 
-        if (problem_is_fault(p) && after_ns >= 0 && after_ns < LOG_S * TEXT_NS_PER_S &&
+        if (problem_is_fault(p) && after_ns >= 0 && after_ns < BEFORE_S * TEXT_NS_PER_S &&
             (e->stack[0] != '\0' ? strcmp(e->stack, in->at[i]->stack)
                                  : strcmp(e->what->id, p->id)) == 0)
-            return p;
+            return true;
     }
-    return NULL;
+    return false;
 }
 
-struct culprit {
-    const char *service; /* NULL: none */
-    size_t releases;     /* of that service earlier in the incident; each may have its own fault */
-};
-
-/* Returns the entry's next service that has no command yet. Where requests fail, the suspects
- * follow the service in front. */
-static struct culprit culprit_of(const struct incident *in, size_t index,
-                                 const struct culprit *named, size_t count)
+/* Says how likely the logs of an entry's services are to show the cause. */
+static enum blame {
+    NONE,
+    VICTIM,
+    CHANGED,
+    DIED
+} blame_of(const struct incident *in, const Skep__TimelineEntry *e)
 {
-    const Skep__TimelineEntry *e = in->at[index];
-
-    for (size_t i = !TIMELINE_IS(e, RELEASE) && e->n_services > 1;
-         i < MIN(e->n_services, (size_t)NAMES_MAX); i++) {
-        struct culprit c = { e->services[i], 0 };
-        size_t n = 0;
-
-        for (size_t k = 0; k <= index; k++)
-            c.releases += strcmp(in->at[k]->what->code, "deployed") == 0 &&
-                          text_list_has(in->at[k]->services, in->at[k]->n_services, c.service);
-        while (n < count &&
-               (named[n].releases != c.releases || strcmp(named[n].service, c.service) != 0))
-            n++;
-        if (n == count)
-            return c;
-    }
-    return (struct culprit){ 0 };
+    if (TIMELINE_IS(e, CRASH) || TIMELINE_IS(e, MEMORY_KILL))
+        return DIED;
+    if (TIMELINE_IS(e, PROBLEM) || TIMELINE_IS(e, FAILED_REQUESTS))
+        return problem_is_fault(e->what) ? VICTIM : NONE;
+    if (!TIMELINE_IS(e, RELEASE) || problem_is_fault(e->what))
+        return CHANGED;
+    return !precedes_fault(in, e) ? NONE : e->n_services == 1 ? CHANGED : VICTIM;
 }
 
-static void print_command(FILE *out, const char *service, const struct incident *in,
-                          const Skep__TimelineEntry *e, int64_t now_ns)
+/* Prints the command for the logs of the incident's time, with the likeliest culprits first. */
+static void print_command(FILE *out, struct arena *a, const struct incident *in, int64_t now_ns)
 {
+    struct strings services = { 0 };
+    int64_t since_s = INT64_MAX, until_s = 0;
     char since[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
 
-    /* A release precedes the lines that matter, and a lasting fault shows in its first seconds. */
-    const Skep__Problem *p = fault_of(in, e);
-    int64_t end_s = (p->ended_at != 0 ? p->ended_at : now_ns) / TEXT_NS_PER_S + 1;
-    const bool died = blame_of(e) == DIED; /* if not, its last lines may be hours old */
-
-    if (!died)
-        end_s = MIN(end_s, p->started_at / TEXT_NS_PER_S + 5);
-    if (now_ns - end_s * TEXT_NS_PER_S < KEPT_AGE_NS_MAX)
-        (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s%s\n",
-                      text_format_time(since, (end_s - (died ? LOG_S : DAY_S)) * TEXT_NS_PER_S),
-                      text_format_time(until, end_s * TEXT_NS_PER_S), died ? "" : "-n 30 ",
-                      service);
-}
-
-static bool is_likelier(const Skep__TimelineEntry *e, const Skep__TimelineEntry *than)
-{
-    if (than == NULL || blame_of(e) != blame_of(than))
-        return than == NULL || blame_of(e) > blame_of(than);
-    return e->what->severity > than->what->severity;
-}
-
-/* An incident may have several causes, so each of its likeliest culprits gets a command. */
-static void print_commands(FILE *out, struct arena *a, const struct incident *in, int64_t now_ns)
-{
-    struct culprit named[COMMANDS_MAX] = { 0 };
-
-    for (size_t n = 0; n < COMMANDS_MAX; n++) {
-        const Skep__TimelineEntry *best = NULL;
-
+    for (enum blame blame = DIED; blame > NONE; blame--) {
         for (size_t i = 0; i < in->count; i++) {
             const Skep__TimelineEntry *e = in->at[i];
+            const int64_t end_ns = e->what->ended_at != 0 ? e->what->ended_at : now_ns;
 
-            if (blame_of(e) != NONE && is_likelier(e, best) && fault_of(in, e) != NULL &&
-                culprit_of(in, i, named, n).service != NULL) {
-                best = e;
-                named[n] = culprit_of(in, i, named, n);
-            }
+            if (e->n_services == 0 || blame_of(in, e) != blame)
+                continue;
+            since_s = MIN(since_s, e->what->started_at / TEXT_NS_PER_S - BEFORE_S);
+            until_s = MAX(until_s, end_ns / TEXT_NS_PER_S + AFTER_S);
+            /* Where requests fail, the suspects follow the service in front. */
+            for (size_t k = !TIMELINE_IS(e, RELEASE) && e->n_services > 1;
+                 k < e->n_services && services.count < SERVICES_MAX; k++)
+                strings_add_once(a, &services, problem_safe(a, e->services[k]));
         }
-        if (best == NULL)
-            return;
-        print_command(out, problem_safe(a, named[n].service), in, best, now_ns);
     }
+    if (services.count > 0 && now_ns - until_s * TEXT_NS_PER_S < KEPT_AGE_NS_MAX)
+        (void)fprintf(out, "  Logs:     ctl service logs --since %s --until %s %s%s\n",
+                      text_format_time(since, since_s * TEXT_NS_PER_S),
+                      text_format_time(until, until_s * TEXT_NS_PER_S),
+                      until_s - since_s > WHOLE_LOG_S ? "-n 100 " : "",
+                      strings_join(a, &services, " "));
 }
 
 static int weight_of(const Skep__TimelineEntry *e)
@@ -213,8 +159,10 @@ static void print_incident(FILE *out, struct arena *a, const struct incident *in
     char day[TEXT_TIME_MAX];
 
     (void)fputc('\n', out);
-    for (size_t i = 0; i < in->count; i++)
-        lines[i] = line_of(a, in, i);
+    for (size_t i = 0, first = 0; i < in->count; i++) {
+        first = is_in_burst(in, first, i) ? first : i;
+        lines[i] = line_of(a, in, first, i);
+    }
     for (size_t i = 0; i < in->count; i++) {
         const Skep__TimelineEntry *e = in->at[i];
         const char *line = lines[i];
@@ -237,7 +185,7 @@ static void print_incident(FILE *out, struct arena *a, const struct incident *in
          * cause. */
         if (e->what->detail[0] != '\0' &&
             (!TIMELINE_IS(e, PROBLEM) || (in->count == 1 && e->what->ended_at != 0)))
-            (void)fprintf(out, INDENT "%s%s\n", TIMELINE_IS(e, PROBLEM) ? "At that time: " : "",
+            (void)fprintf(out, INDENT "%s%s\n", TIMELINE_IS(e, PROBLEM) ? "In that time: " : "",
                           problem_safe(a, e->what->detail));
     }
     if (omitted > 0)
@@ -266,7 +214,7 @@ void story_print(FILE *out, struct arena *a, const Skep__TimelineListResponse *l
             ahead += all[k].worst->severity + (k > i) > all[i].worst->severity;
         if (ahead < INCIDENTS_MAX) {
             print_incident(out, a, &all[i], &heading);
-            print_commands(out, a, &all[i], list->now);
+            print_command(out, a, &all[i], list->now);
         }
     }
     (void)fputs(count > 0 ? "\n" : "\nNothing is recorded for that time.\n", out);

@@ -56,6 +56,10 @@ check "the host boots" lab start w1
 eventually 30 "its tasks start again" is_back
 says "the application has reached the database while it stopped, and has its container again" reached in_task off_app w1 cat /ends
 says "the database has resolved a name while it stopped" clean in_task off_db w1 cat /d/ends
+story=$(ctl status --since 1h)
+says "the story has the shutdown" 'node w1 began to shut down' echo "$story"
+says "and the return" 'node w1 came back' echo "$story"
+says_not "but no loss" 'was lost' echo "$story"
 
 check "the only manager ends" lab kill m1 managerd
 check "w1 shuts down without a leader" announce

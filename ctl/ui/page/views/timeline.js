@@ -32,7 +32,7 @@ function entryRow(entry) {
   const { Type, Severity, Text, Detail, StartedAt, Services } = entry;
   const tone = TONES[Severity] ?? 'idle';
   return h('li', { class: tone }, icon(Type === 'release' ? 'stack' : tone), h('div', null,
-    h('p', null, sentence(Text)), Detail && h('p', { class: 'small muted' }, Type === 'problem' && 'At that time: ', sentence(Detail)),
+    h('p', null, sentence(Text)), Detail && h('p', { class: 'small muted' }, Type === 'problem' && 'In that time: ', sentence(Detail)),
     h('p', { class: 'row small muted' }, h('time', null, clock(StartedAt)), Services.map((service) => logsLink(entry, service)))));
 }
 

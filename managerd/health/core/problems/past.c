@@ -100,6 +100,8 @@ void past_conclude(struct scan *s)
             continue;
         Skep__Problem *recent = (Skep__Problem *)message_clone_arena(s->arena, &what.base);
 
+        if (found != NULL && found->ended_at == what.ended_at) /* the entry has its first words */
+            recent->detail = found->detail;
         recent->started_at = e.latest_at;
         s->list.recent[s->list.n_recent++] = recent;
         if (what.ended_at == 0) {

@@ -16,6 +16,10 @@
 
 static void on_node(struct sources *s, const Skep__Node *before, const Skep__Node *n)
 {
+    if (IS_SHUT_DOWN(n) && !IS_SHUT_DOWN(before))
+        source_put(s, source_entry(s, ENTRY(MOVE), "node-shut-down", n, "began to shut down"));
+    if (!IS_SHUT_DOWN(n) && IS_SHUT_DOWN(before))
+        source_put(s, source_entry(s, ENTRY(MOVE), "node-returned", n, "came back"));
     if (node_is_drained(n) && !node_is_drained(before))
         source_put(s, source_entry(s, ENTRY(MOVE), "drain-began", n, "began to drain"));
     if (!node_is_drained(n) && node_is_drained(before))
@@ -168,11 +172,14 @@ static void on_service(struct sources *s, const Skep__Service *before, const Ske
     if (service == NULL || compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
         return;
     if (after == NULL) {
-        Skep__TimelineEntry *e = source_entry(s, ENTRY(RELEASE), "removed", before, "was removed");
+        Skep__TimelineEntry *e =
+            of_project(source_entry(s, ENTRY(RELEASE), "removed", before, "was removed"));
+        const Skep__TimelineEntry *sent =
+            timeline_latest(s->timeline, s->store, e->type, "deployed", e->what->id);
 
         if (revisions_of_stack(s->store, e->stack) != NULL)
             e->what->summary = (char *)"had services removed";
-        source_join(s, of_project(e), s->at_ns - SOURCE_MINUTE_NS);
+        source_join(s, e, MAX(s->at_ns - SOURCE_MINUTE_NS, sent != NULL ? sent->latest_at : 0));
     } else if (before == NULL || before->meta->spec_version != after->meta->spec_version) {
         on_spec(s, after,
                 before != NULL &&
@@ -201,22 +208,23 @@ static const char *const *verdict_of(const Skep__Release *r)
         [RELEASE(WATCHED)] = { NULL },
         [RELEASE(PASSED)] = { "release-passed", "passed" },
         [RELEASE(UNJUDGED)] = { "release-unjudged", "was not judged" },
-        [RELEASE(TAKEN_BACK)] = { "release-taken-back", "failed and was taken back" },
         [RELEASE(FAILED)] = { "release-failed", "failed and was not fully taken back" },
     };
-    static const char *const
-        returning[] = { "release-returning", "seemed to fail, so its rollback began" },
-        *const unproven[] = { "release-rollback-unproven",
-                              "was rolled back, but the former version was not seen to serve" },
-        *const undone[] = { "release-rollback-undone",
-                            "was deployed again, because its rollback was worse" };
+    static const char *const rollbacks[][2] = {
+        [ROLLBACK(UNWATCHED)] = { "release-taken-back", "failed, so its rollback began" },
+        [ROLLBACK(RETURNING)] = { "release-returning", "seemed to fail, so its rollback began" },
+        [ROLLBACK(HELPED)] = { "release-taken-back", "failed and was taken back" },
+        [ROLLBACK(UNPROVEN)] = { "release-rollback-unproven",
+                                 "failed, and whose former version was not seen to serve again" },
+        [ROLLBACK(UNDONE)] = { "release-rollback-undone",
+                               "was deployed again, because its rollback was worse" },
+    };
 
     if (r->state == RELEASE(WATCHED) || (r->state == RELEASE(UNJUDGED) && release_is_open(r)))
-        return r->rollback == ROLLBACK(UNDONE) ? undone : verdicts[RELEASE(WATCHED)];
-    if (r->state == RELEASE(TAKEN_BACK) && r->rollback == ROLLBACK(RETURNING))
-        return returning;
-    if (r->state == RELEASE(TAKEN_BACK) && r->rollback == ROLLBACK(UNPROVEN))
-        return unproven;
+        return r->rollback == ROLLBACK(UNDONE) ? rollbacks[r->rollback]
+                                               : verdicts[RELEASE(WATCHED)];
+    if (r->state == RELEASE(TAKEN_BACK) && r->rollback < ROLLBACK(UNDONE))
+        return rollbacks[r->rollback];
     return verdicts[r->state < ARRAY_LEN(verdicts) ? r->state : RELEASE(WATCHED)];
 }
 

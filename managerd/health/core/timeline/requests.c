@@ -7,11 +7,9 @@
 
 #define TOUCH_NS (5 * TEXT_NS_PER_S)    /* a shorter pause is no pause */
 #define SILENCE_NS (90 * TEXT_NS_PER_S) /* a monitor may ask only once a minute */
-#define FLAP_NS (15 * SOURCE_MINUTE_NS)
 
 enum {
     SPELL_ONE_IN = 20, /* a spell goes on while one of so many requests fails */
-    FLAPS_MAX = 5,     /* after so many entries in close succession, the last takes all spells */
     TRAFFIC_MINUTES = 5,
     STACKS_MAX = 16,
 };
@@ -27,7 +25,6 @@ struct requests {
     struct span calm;  /* the successes since */
     struct span minute;
     bool recorded; /* the spell has an entry */
-    unsigned flaps;
 };
 
 /* Takes out the requests up to a time, as if they had come evenly. */
@@ -87,13 +84,11 @@ static void put_spell(struct sources *s, struct requests *r, const Skep__Service
     Skep__TimelineEntry *e =
         source_entry(s, ENTRY(FAILED_REQUESTS), "requests-failed", service, "had requests fail");
     const Skep__TimelineEntry *last = source_latest(s, e);
-    const int64_t pause_ns = last != NULL ? p->from_ns - last->what->ended_at : INT64_MAX;
 
     if (last != NULL && last->what->started_at - p->to_ns <= SILENCE_NS &&
-        pause_ns <= (r->flaps >= FLAPS_MAX ? FLAP_NS : TOUCH_NS))
+        (p->from_ns - last->what->ended_at <= TOUCH_NS ||
+         timeline_continues(s->timeline, s->store, last, p->from_ns)))
         e = (Skep__TimelineEntry *)message_clone_arena(&s->arena, &last->base);
-    else
-        r->flaps = pause_ns <= FLAP_NS ? r->flaps + 1 : 1;
     if (p->from_ns - e->what->ended_at > TOUCH_NS) {
         e->count++;
         e->what->ended_at = e->latest_at = p->from_ns;

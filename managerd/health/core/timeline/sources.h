@@ -34,8 +34,9 @@ char *problem_sentence(struct arena *a, char *text);
 
 /* ---- for this folder ---- */
 
-#define ENTRY(NAME) SKEP__TIMELINE_ENTRY__TYPE__##NAME
 #define WORDS(s, ...) arena_printf(&(s)->arena, __VA_ARGS__)
+/* Holds from the announcement of a shutdown until the host can run tasks again. */
+#define IS_SHUT_DOWN(node) ((node)->description != NULL && (node)->description->shutting_down)
 #define SOURCE_WARNING SKEP__PROBLEM__SEVERITY__WARNING
 #define SOURCE_MINUTE_NS (60 * TEXT_NS_PER_S)
 

@@ -112,7 +112,8 @@ static Skep__TimelineEntry *host_entry(struct sources *s, const Skep__Task *t, c
         return NULL;
     if (!node_is_ready(n) && n->status != NULL && n->status->since <= s->at_ns)
         return source_entry(s, ENTRY(MOVE), "tasks-replaced", n,
-                            "was lost, so its tasks were rescheduled");
+                            IS_SHUT_DOWN(n) ? "had its tasks rescheduled"
+                                            : "was lost, so its tasks were rescheduled");
     if (node_unfit_for_tasks(n) && n->fitness->since <= s->at_ns)
         return source_entry(s, ENTRY(MOVE), "tasks-replaced", n,
                             "was unfit, so its tasks were rescheduled");
@@ -152,8 +153,11 @@ void source_on_task(struct sources *s, const Skep__Task *before, const Skep__Tas
     } else if (task_failed(t)) {
         on_failure(s, t, service, node);
     } else if ((e = host_entry(s, t, node)) != NULL) {
+        const Skep__TimelineEntry *back =
+            timeline_latest(s->timeline, s->store, e->type, "node-returned", node->id);
+
         if (t->status->evicted)
             e->what->severity = SOURCE_WARNING;
-        source_join(s, e, s->at_ns - SOURCE_MINUTE_NS);
+        source_join(s, e, MAX(s->at_ns - SOURCE_MINUTE_NS, back != NULL ? back->latest_at : 0));
     }
 }

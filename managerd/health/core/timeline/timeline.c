@@ -122,8 +122,7 @@ struct timeline_entries timeline_all(struct timeline *t, const struct store *s, 
  * the pause doubles with each write. */
 static uint64_t pause_ms(const Skep__TimelineEntry *old, const Skep__TimelineEntry *e)
 {
-    if (old == NULL || e->type == SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC ||
-        e->what->severity > old->what->severity ||
+    if (old == NULL || e->type == ENTRY(TRAFFIC) || e->what->severity > old->what->severity ||
         (e->count <= PROMPT_REPEATS && (e->what->ended_at == 0) != (old->what->ended_at == 0)))
         return 0;
     int64_t age_ms = (old->meta->updated_at - old->meta->created_at) / TEXT_NS_PER_MS;
@@ -178,8 +177,8 @@ void timeline_put(struct timeline *t, const struct store *s, const Skep__Timelin
 }
 
 /* Faults that are minutes apart have entries of their own, unless they keep coming. */
-static bool continues(struct timeline *t, const struct store *s, const Skep__TimelineEntry *last,
-                      int64_t at_ns)
+bool timeline_continues(struct timeline *t, const struct store *s, const Skep__TimelineEntry *last,
+                        int64_t at_ns)
 {
     const uint32_t number = (uint32_t)strtoul(last->id + TIMELINE_SORT_CHARS, NULL, 16);
     const struct id id = id_of(last->type, last->what->code, last->what->id, number + 2);
@@ -188,8 +187,24 @@ static bool continues(struct timeline *t, const struct store *s, const Skep__Tim
     const bool flaps =
         third != NULL && last->what->started_at - timeline_last_ns(third) <= 2 * REPEAT_NS;
 
-    return llabs(at_ns - timeline_last_ns(last)) <=
-           (flaps || last->count > PROMPT_REPEATS ? REPEAT_NS : SAME_FAULT_NS);
+    if (llabs(at_ns - timeline_last_ns(last)) >
+        (flaps || last->count > PROMPT_REPEATS ? REPEAT_NS : SAME_FAULT_NS))
+        return false;
+    CLEANUP_ARENA struct arena arena = { 0 };
+    const struct timeline_entries all = timeline_all(t, s, &arena);
+
+    /* Faults never divide each other, and neither do other projects' changes: several crash loops,
+     * or one beside a busy pipeline, would flood the timeline. */
+    for (size_t i = 0; i < all.count; i++) {
+        const Skep__TimelineEntry *e = all.at[i];
+
+        if ((e->type == ENTRY(RELEASE) || e->type == ENTRY(MOVE) || e->type == ENTRY(VERDICT) ||
+             e->type == ENTRY(ADDRESS) || e->type == ENTRY(FAILOVER)) &&
+            e->what->started_at > last->what->started_at && e->what->started_at <= at_ns &&
+            (e->stack[0] == '\0' || last->stack[0] == '\0' || strcmp(e->stack, last->stack) == 0))
+            return false;
+    }
+    return true;
 }
 
 void timeline_repeat(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry)
@@ -197,12 +212,13 @@ void timeline_repeat(struct timeline *t, const struct store *s, const Skep__Time
     const Skep__Problem *p = entry->what;
     const Skep__TimelineEntry *last = timeline_latest(t, s, entry->type, p->code, p->id);
 
-    if (last == NULL || !continues(t, s, last, p->started_at)) {
+    if (last == NULL || p->severity > last->what->severity ||
+        !timeline_continues(t, s, last, p->started_at)) {
         timeline_put(t, s, entry);
         return;
     }
     Skep__TimelineEntry e = *entry;
-    Skep__Problem what = p->severity >= last->what->severity ? *p : *last->what;
+    Skep__Problem what = *last->what; /* the words belong to the entry's time */
 
     what.started_at = MIN(last->what->started_at, p->started_at);
     what.ended_at = p->ended_at != 0 ? MAX(p->ended_at, last->what->ended_at) : 0;
@@ -212,8 +228,6 @@ void timeline_repeat(struct timeline *t, const struct store *s, const Skep__Time
     e.lasted += last->lasted;
     e.latest_at = MAX(entry->latest_at, p->started_at);
     e.escalated_at = last->escalated_at;
-    if (p->severity > last->what->severity && p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL)
-        e.escalated_at = p->started_at;
     timeline_put(t, s, &e);
 }
 
@@ -242,7 +256,7 @@ Skep__TimelineListResponse *timeline_list(struct timeline *t, const struct core_
 
         if ((p->ended_at == 0 || p->ended_at >= req->since) &&
             (req->until == 0 || p->started_at <= req->until) &&
-            (req->traffic || all.at[i]->type != SKEP__TIMELINE_ENTRY__TYPE__TRAFFIC))
+            (req->traffic || all.at[i]->type != ENTRY(TRAFFIC)))
             LIST_ADD(a, list->n_entries, list->entries, (Skep__TimelineEntry *)all.at[i]);
         if (req->traffic && strcmp(p->code, "leader-changed") == 0 && p->ended_at >= req->since)
             gap = "The sums of requests lack up to a minute before each change of leaders, and "

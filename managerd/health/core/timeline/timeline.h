@@ -4,6 +4,8 @@
 
 #include "managerd/model/core.h"
 
+#define ENTRY(NAME) SKEP__TIMELINE_ENTRY__TYPE__##NAME
+
 struct timeline;
 extern const struct core_ops timeline_ops;
 void *timeline_new(void);
@@ -25,8 +27,10 @@ const Skep__TimelineEntry *timeline_latest(struct timeline *t, const struct stor
                                            const char *subject_id);
 /* Copies an entry. One with an id replaces that entry, and one without is new. */
 void timeline_put(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry);
-/* Like timeline_put() for a new entry, but counts it in the latest of its sort if that is recent.
- */
+/* Tells whether a repeat follows `last` soon, with no release, move or verdict between them. */
+bool timeline_continues(struct timeline *t, const struct store *s, const Skep__TimelineEntry *last,
+                        int64_t at_ns);
+/* Counts a new entry in the one that it continues, unless it is worse. Otherwise puts it. */
 void timeline_repeat(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry);
 
 #endif

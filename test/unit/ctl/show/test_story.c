@@ -62,6 +62,16 @@ TEST(a_lost_host_is_told_once_and_in_the_past)
                 "            More requests may have failed");
 }
 
+TEST(a_reboot_is_told_as_one)
+{
+    add(100, 0, "node-shut-down node m1 began to shut down", "type=MOVE what.severity=NOTICE");
+    add(100, 20, "node-disconnected node m1 is not connected", "");
+    add(105, 12, "manager-unreachable node m1 is unreachable", "");
+    add(120, 0, "node-returned node m1 came back", "type=MOVE what.severity=NOTICE");
+    add(121, 0, "tasks-interrupted node m1 x", "type=MOVE");
+    HAS(tell(), "(CET)\n  01:01:40  node m1 began to shut down\n  01:02:00  node m1 came back\n\n");
+}
+
 TEST(the_command_ends_with_the_last_crash)
 {
     add(100, 9, "requests-failed service web x",
@@ -71,22 +81,29 @@ TEST(the_command_ends_with_the_last_crash)
     const char *text = tell();
 
     HAS(text, "failed 7 of 8 requests for 9s");
-    HAS(text, "3 times within 3m20s");
-    HAS(text, "--since 1970-01-01T00:04:02Z --until 1970-01-01T00:05:02Z api\n");
+    HAS(text, ", one of 3 times within 3m20s");
+    HAS(text, "--since 1970-01-01T00:00:40Z --until 1970-01-01T00:05:06Z api web\n");
     LACKS(text, "twice");
     LACKS(text, "\033");
 }
 
-TEST(each_cause_of_one_incident_gets_a_command)
+TEST(one_command_has_each_cause_of_an_incident)
 {
     add(100, 0, "task-crashed service api crashed", "type=CRASH");
     add(101, 5, "replicas-missing service api runs 0 of 1", "");
     add(110, 0, "memory-kill service worker x", "type=MEMORY_KILL");
     const char *text = tell();
 
-    HAS(text, "00:01:41Z api\n");
-    HAS(text, "00:01:51Z worker\n");
-    LACKS(text, "30 api");
+    HAS(text, " x\n  Logs:     ctl service logs --since 1970-01-01T00:00:40Z "
+              "--until 1970-01-01T00:01:55Z api worker\n\n");
+}
+
+TEST(the_command_of_a_large_incident_is_limited)
+{
+    for (int i = 0; i < 9; i++)
+        add(100, 9000, arena_printf(&arena, "replicas-missing service s%d runs 0 of 1", i), "");
+    add(101, 0, "task-crashed service db crashed", "type=CRASH");
+    HAS(tell(), "--until 1970-01-01T02:31:45Z -n 100 db s0 s1 s2 s3 s4\n");
 }
 
 TEST(routine_deployments_neither_hide_a_fault_nor_take_its_blame)
@@ -109,19 +126,16 @@ TEST(two_lost_hosts_and_a_suspect_stay_visible)
     const char *text = tell();
 
     HAS(text, "m2 was down for 30s");
-    HAS(text, "-n 30 db\n");
+    HAS(text, "Z db\n");
 }
 
-TEST(a_second_bad_release_gets_its_own_command)
+TEST(the_command_covers_a_second_bad_release)
 {
     add(100, 0, "deployed service web x", "type=RELEASE what.severity=NOTICE");
     add(102, 0, "task-crashed service web x", "type=CRASH");
-    add(120, 0, "deployed service web x", "type=RELEASE what.severity=NOTICE");
-    add(122, 20, "requests-failed service web x", "type=FAILED_REQUESTS");
-    const char *text = tell();
-
-    HAS(text, "00:01:43Z web\n");
-    HAS(text, "00:02:07Z -n 30 web\n");
+    add(120, 0, "deployed service api x", "type=RELEASE what.severity=NOTICE stack=shop");
+    add(122, 20, "requests-failed service front x", "type=FAILED_REQUESTS stack=shop");
+    HAS(tell(), "00:00:40Z --until 1970-01-01T00:02:27Z web api front\n");
 }
 
 TEST(neither_long_problems_nor_traffic_join_incidents)

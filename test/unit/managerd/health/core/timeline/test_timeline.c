@@ -274,6 +274,90 @@ TEST(faults_minutes_apart_share_an_entry_only_if_they_keep_coming)
     }
 }
 
+static Skep__TimelineEntry *of_stack(Skep__TimelineEntry__Type type, const char *id,
+                                     const char *stack)
+{
+    Skep__TimelineEntry *e = moment(type, id);
+
+    e->stack = (char *)stack;
+    return e;
+}
+
+static const struct {
+    Skep__TimelineEntry__Type type;
+    const char *stack;
+    uint32_t count; /* of the latest entry */
+} between[] = {
+    { TYPE(RELEASE), "shop", 5 }, { TYPE(FAILOVER), "shop", 5 }, { TYPE(MOVE), "", 5 },
+    { TYPE(VERDICT), "", 5 },     { TYPE(ADDRESS), "", 5 },      { TYPE(RELEASE), "blog", 10 },
+    { TYPE(CRASH), "shop", 10 },  { TYPE(PROBLEM), "", 10 },     { TYPE(TRAFFIC), "", 10 },
+};
+
+TEST_LOOP(a_change_begins_a_new_entry_also_under_the_next_leader, 0, (int)ARRAY_LEN(between))
+{
+    raise_level();
+    for (int i = 0; i < 10; i++) {
+        if (i == 5) {
+            timeline_put(t, f.s, of_stack(between[_i].type, "other", between[_i].stack));
+            pass(5);
+            new_leader();
+        }
+        timeline_repeat(t, f.s, of_stack(TYPE(CRASH), "web", "shop"));
+        pass(5);
+    }
+    ck_assert_uint_eq(timeline_latest(t, f.s, TYPE(CRASH), "", "web")->count, between[_i].count);
+}
+
+TEST(an_entry_keeps_its_first_words_and_a_worse_repeat_has_its_own)
+{
+    static const char *const repeats[] = { "what.detail=first", "what.detail=second",
+                                           "what.detail=third what.severity=CRITICAL",
+                                           "what.detail=fourth" };
+
+    raise_level();
+    for (size_t i = 0; i < ARRAY_LEN(repeats); i++) {
+        Skep__TimelineEntry *e = moment(TYPE(PROBLEM), "web");
+
+        set(e, repeats[i]);
+        timeline_repeat(t, f.s, e);
+        pass(5);
+    }
+    expect(2, NULL);
+    ck_assert_str_eq(list()->entries[0]->what->detail, "first");
+    ck_assert_str_eq(list()->entries[1]->what->detail, "third");
+    ck_assert_int_eq(list()->entries[1]->what->started_at, BEGIN_NS + 10 * TEXT_NS_PER_S);
+}
+
+/* Twenty services crash for six hours. Their project has a release each hour, and another one each
+ * minute. */
+TEST(crash_loops_beside_releases_are_no_flood)
+{
+    raise_level();
+    for (int s = 0; s < 6 * HOUR_S; s++) {
+        if (s % 60 == 0)
+            timeline_put(t, f.s, of_stack(TYPE(RELEASE), "p", s % HOUR_S == 0 ? "shop" : "blog"));
+        timeline_repeat(t, f.s,
+                        of_stack(TYPE(CRASH), arena_printf(&f.arena, "%d", s % 20), "shop"));
+        pass(1);
+    }
+    expect(6 * 60 + 6 * 20, NULL);
+    ck_assert_uint_lt(writes, 6 * 60 + 6 * 60);
+}
+
+TEST(a_release_dated_ahead_does_not_split_every_repeat)
+{
+    Skep__TimelineEntry *e = moment(TYPE(RELEASE), "shop");
+
+    raise_level();
+    e->what->started_at = e->what->ended_at += DAY_NS;
+    timeline_put(t, f.s, e);
+    for (int i = 0; i < 10; i++) {
+        crash("web");
+        pass(5);
+    }
+    expect(2, NULL);
+}
+
 TEST(a_new_leader_continues_what_is_open)
 {
     raise_level();
@@ -295,6 +379,32 @@ TEST(a_new_leader_continues_what_is_open)
     ck_assert_uint_eq(list()->entries[0]->count, 1);
     ck_assert_uint_eq(problems.list->n_recent, 1);
     ck_assert_int_eq(problems.list->recent[0]->ended_at, BEGIN_NS + 3 * MINUTE_NS);
+}
+
+TEST(a_recent_failure_has_its_own_words_although_it_shares_an_entry)
+{
+    ck_assert_int_eq(fixture_add(&f, fixture_service(&f, "s", "web", 1)), 0);
+    for (int i = 1; i <= 2; i++) {
+        Skep__Task *task = fixture_task(&f, arena_printf(&f.arena, "t%d", i), "s", 1);
+
+        set(task, arena_printf(&f.arena,
+                               "attempt=%d desired_state=TASK_SHUTDOWN status.state=TASK_FAILED "
+                               "status.reason=10 status.error=fault%d",
+                               2 * i, i));
+        task->status->applied_at = env.wall_ns;
+        ck_assert_int_eq(fixture_add(&f, task), 0);
+        task = fixture_task(&f, arena_printf(&f.arena, "u%d", i), "s", 1);
+        set(task, "desired_state=TASK_RUNNING status.state=TASK_RUNNING");
+        task->attempt = 2 * (uint32_t)i + 1;
+        ck_assert_int_eq(fixture_add(&f, task), 0);
+        problems_deinit(&problems);
+        check_problems(10);
+    }
+    const Skep__TimelineEntry *e = timeline_latest(t, f.s, TYPE(PROBLEM), "task-failed", "s");
+
+    ck_assert_uint_eq(e->count, 2);
+    ck_assert_ptr_nonnull(strstr(e->what->detail, "ault1"));
+    ck_assert_ptr_nonnull(strstr(problems.list->recent[0]->detail, "ault2"));
 }
 
 TEST(an_escalation_keeps_its_time_and_its_words)

@@ -145,6 +145,52 @@ TEST(a_command_is_one_release)
     SAYS("removed", "shop", "was removed");
 }
 
+TEST(a_removal_after_a_deployment_has_its_own_entry)
+{
+    store_tx_remove(f.tx, KIND(SERVICE), "s1", 0);
+    apply();
+    add(fixture_service(&f, "s2", "shop_web", 1), SHOP);
+    store_tx_remove(f.tx, KIND(SERVICE), "s2", 0);
+    apply();
+    ck_assert_uint_eq(entries("removed").count, 2);
+}
+
+TEST(only_a_rollback_that_has_helped_is_told_as_taken_back)
+{
+    add(MESSAGE_NEW(&f.arena, project), "id=p name=shop release.number=2");
+    change(KIND(PROJECT), "p", "release.state=TAKEN_BACK"); /* below level 8, nobody watches it */
+    SAYS("release-taken-back", "shop",
+         "had a release that failed, so its rollback began (revision 2)");
+    change(KIND(PROJECT), "p", "release.rollback=RETURNING");
+    change(KIND(PROJECT), "p", "release.rollback=UNPROVEN");
+    ck_assert_ptr_null(strstr(only("release-rollback-unproven", "shop")->what->summary, " back"));
+    change(KIND(PROJECT), "p", "release.rollback=HELPED");
+    ck_assert_str_eq(
+        timeline_latest(timeline, f.s, ENTRY(RELEASE), "release-taken-back", "shop")->what->summary,
+        "had a release that failed and was taken back (revision 2)");
+}
+
+TEST_LOOP(a_reboot_is_no_loss, 0, 2)
+{
+    unheard = _i == 1;
+    change(KIND(NODE), "n1", "status.state=NODE_DISCONNECTED description.shutting_down=true");
+    run_task("t1", "desired_state=TASK_SHUTDOWN");
+    elect();
+    change(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    run_task("t2", "desired_state=TASK_SHUTDOWN");
+    ck_assert_uint_eq(entries("node-returned").count, 0);
+    change(KIND(NODE), "n1", "status.state=NODE_READY description.shutting_down=false");
+    SAYS("node-shut-down", "w1", "began to shut down");
+    SAYS("tasks-replaced", "w1", "had its tasks rescheduled");
+    SAYS("node-returned", "w1", "came back");
+    change(KIND(NODE), "n1", "status.state=NODE_DOWN");
+    run_task("t3", "desired_state=TASK_SHUTDOWN");
+    ck_assert_uint_eq(entries("tasks-replaced").count, 2);
+    ck_assert_str_eq(
+        timeline_latest(timeline, f.s, ENTRY(MOVE), "tasks-replaced", "n1")->what->summary,
+        "was lost, so its tasks were rescheduled");
+}
+
 TEST(hosts_have_verdicts_losses_and_drains)
 {
     change(KIND(NODE), "n1", "fitness.verdict=NO_TASKS");
@@ -185,8 +231,8 @@ TEST(addresses_and_volumes_move)
 
 TEST(a_new_leader_adds_only_the_missing_crashes)
 {
-    run_task("t1", FAILS);
     run_task("t2", FAILS "status.evicted=true");
+    run_task("t1", FAILS);
     run_task("t3", "desired_state=TASK_SHUTDOWN");
     change(KIND(TASK), "t3", FAILS);
     unheard = true;
@@ -320,7 +366,18 @@ TEST(steady_errors_are_no_outage_and_flapping_is_no_flood)
         visit(3, 100);
         visit(40, 0);
     }
-    ck_assert_uint_eq(entries("requests-failed").count, 5);
+    ck_assert_uint_eq(entries("requests-failed").count, 1);
+    change(KIND(SERVICE), "s1", "spec.task.container.image=bad");
+    const int64_t released_ns = f.wall_ns;
+
+    visit(3, 100);
+    change(KIND(SERVICE), "s1", "spec.task.container.image=worse"); /* amid the outage */
+    visit(10, 100);
+    visit(10, 0);
+    ck_assert_uint_eq(entries("requests-failed").count, 2);
+    ck_assert_int_gt(timeline_latest(timeline, f.s, ENTRY(FAILED_REQUESTS), "requests-failed", "s1")
+                         ->what->started_at,
+                     released_ns);
 }
 
 TEST(the_next_leader_continues_the_traffic)
