@@ -17,6 +17,7 @@
 #include "ctl/cli/target.h"
 #include "ctl/client/client.h"
 #include "ctl/client/contexts.h"
+#include "ctl/client/silence.h"
 #include "ctl/client/tunnel.h"
 #include "ctl/watch/watch.h"
 #include "ctl/client/credential.h"
@@ -330,17 +331,16 @@ static int run_cmd(struct ctl *c, int count, char *const args[])
     return status;
 }
 
-/* Tells whether word is a docker command for a single host's containers, images or volumes. */
-static bool is_dockers(const char *word)
+/* Tells whether name is a docker command for a single host's containers, images or volumes. */
+static bool is_dockers(struct ctl *c, const char *name)
 {
-    static const char words[] = " attach build commit container diff export history "
-                                "image images kill load login logout logs pause port ps pull push "
-                                "rename restart rm rmi save search start stop system tag unpause "
-                                "update wait ";
-    char padded[16];
+    static const char names[] =
+        "|attach|build|commit|container|diff|export|history|images|kill|load|login|logout|logs|"
+        "pause|port|ps|pull|push|rename|restart|rm|rmi|save|search|start|stop|system|tag|unpause|"
+        "update|wait|image build|image history|image import|image inspect|image load|image pull|"
+        "image remove|image rm|image save|image tag|";
 
-    return snprintf(padded, sizeof(padded), " %s ", word) < (int)sizeof(padded) &&
-           strstr(words, padded) != NULL;
+    return strstr(names, arena_printf(&c->arena, "|%s|", name)) != NULL;
 }
 
 /* Returns the second word of a name like "service ls"; NULL for a name of one word. */
@@ -421,24 +421,26 @@ static const char *suggest_second(struct ctl *c, const char *group, const char *
     return did_you_mean(c, meant_second(group, word));
 }
 
+/* advice names Skep's own way on, unless Docker's client has the command. */
+static int unknown(struct ctl *c, const char *name, const char *suggestion, const char *advice)
+{
+    if (is_dockers(c, name))
+        advice = arena_printf(&c->arena,
+                              "Docker's own client has it, on a manager:\n"
+                              "  docker -H unix:///run/skep/docker.sock %s\n"
+                              "'ctl compose' and 'ctl service' work on any machine.",
+                              name);
+    return ctl_fail(c, "ctl: unknown command: ctl %s%s\n\n%s", name, suggestion, advice);
+}
+
 /* args[0] names no command: print why, or the help of a group of commands. */
 static int no_cmd(struct ctl *c, int count, char *const args[])
 {
     const char *group = args[0];
-    /* Docker's client has more commands in a group that both have, such as `image`. */
-    bool wants_own_help = cmd_group_summary(group) != NULL && (count == 1 || args[1][0] == '-');
 
-    if (is_dockers(group) && !wants_own_help)
-        return ctl_fail(
-            c,
-            "ctl: unknown command: ctl %s%s\n\nDocker's own client has it, on a manager:\n  docker "
-            "-H "
-            "unix:///run/skep/docker.sock %s\n'ctl compose' and 'ctl service' work on any machine.",
-            group, did_you_mean(c, meant_first(group)), group);
     if (cmd_group_summary(group) == NULL)
-        return ctl_fail(c,
-                        "ctl: unknown command: ctl %s%s\n\nRun 'ctl --help' for more information",
-                        group, did_you_mean(c, meant_first(group)));
+        return unknown(c, group, did_you_mean(c, meant_first(group)),
+                       "Run 'ctl --help' for more information");
     for (int i = 1; i < count; i++) {
         if (strcmp(args[i], "--help") == 0 || strcmp(args[i], "-h") == 0)
             continue;
@@ -446,10 +448,11 @@ static int no_cmd(struct ctl *c, int count, char *const args[])
             (void)fprintf(c->err, "unknown flag: %s\nSee 'ctl %s --help'.\n", args[i], group);
             return FLAGS_EXIT_USAGE;
         }
-        return ctl_fail(c,
-                        "ctl: unknown command: ctl %s %s%s\n\nUsage:  ctl %s COMMAND\n\n"
-                        "Run 'ctl %s --help' for more information",
-                        group, args[i], suggest_second(c, group, args[i]), group, group);
+        return unknown(
+            c, arena_printf(&c->arena, "%s %s", group, args[i]), suggest_second(c, group, args[i]),
+            arena_printf(&c->arena,
+                         "Usage:  ctl %s COMMAND\n\nRun 'ctl %s --help' for more information",
+                         group, group));
     }
     cmd_print_group_help(c, c->out, group);
     return 0;
@@ -560,6 +563,7 @@ int cmd_main(struct ctl *c, int count, char *const args[])
     struct err e = { 0 };
     int status;
 
+    silence.terminal = c->err_terminal != NULL ? c->err : NULL;
     c->globals = flags_new(cmd_global_flags(), NULL);
     if (flags_parse_env(c->globals, "SKEP_", environment, &e) < 0 ||
         flags_parse(c->globals, count, args, FLAGS_ARGS_LAST, &e) < 0)
@@ -570,13 +574,10 @@ int cmd_main(struct ctl *c, int count, char *const args[])
         status = ctl_fail(c, "%s", e.message);
     else
         status = dispatch(c);
-    if (c->client != NULL)
-        client_close(c->client);
-    c->client = NULL;
-    tunnel_close(c->tunnel);
-    c->tunnel = NULL;
-    flags_free(c->globals);
-    c->globals = NULL;
+    silence.terminal = NULL;
+    client_close(TAKE_PTR(c->client));
+    tunnel_close(TAKE_PTR(c->tunnel));
+    flags_free(TAKE_PTR(c->globals));
     arena_deinit(&c->arena);
     if (fflush(c->out) != 0 && status == 0)
         status = ctl_fail(c, "standard output: %s", strerror(errno));

@@ -9,6 +9,7 @@
 #include "common/random.h"
 #include "common/text.h"
 #include "ctl/client/role.h"
+#include "ctl/client/silence.h"
 #include "proto/exchange.pb-c.h"
 
 struct client {
@@ -329,8 +330,8 @@ static int attempt(struct client *c, const struct client_request *r, const uint8
         .origin = r->origin,
         .user = c->user,
     };
-    uint64_t deadline_ms =
-        client_now_ms(c) + (r->grace_ms > 0 ? r->wait_ms + r->grace_ms : w.deadline_ms);
+    uint64_t start_ms = client_now_ms(c);
+    uint64_t deadline_ms = start_ms + (r->grace_ms > 0 ? r->wait_ms + r->grace_ms : w.deadline_ms);
     const Skep__InfoResponse *info;
     int rc = flight_start(c, &w, ret_flight, e);
 
@@ -348,7 +349,11 @@ static int attempt(struct client *c, const struct client_request *r, const uint8
         return no_answer(c, e);
     if (info->is_manager && !info->quorum)
         return no_leader(c, info, e);
-    rc = flight_wait(c, *ret_flight, deadline_ms, e);
+    rc = flight_wait(c, *ret_flight, MIN(deadline_ms, start_ms + SILENCE_MS), e);
+    if (rc == 0 && !(*ret_flight)->done && client_now_ms(c) < deadline_ms) {
+        silence_break("an answer from managerd at ", c->t.name);
+        rc = flight_wait(c, *ret_flight, deadline_ms, e);
+    }
     if (rc < 0 || (*ret_flight)->done)
         return rc;
     c->advice = explain_timeout(c, info);

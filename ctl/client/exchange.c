@@ -13,6 +13,7 @@
 #include "common/text.h"
 #include "ctl/client/client.h"
 #include "ctl/client/exchange_hub.h"
+#include "ctl/client/silence.h"
 
 enum { BUFFER_BYTES = 1 << 20 }; /* per direction; a full buffer blocks the writer */
 
@@ -31,6 +32,7 @@ struct exchange {
     bool poked;                         /* a wakeup is queued for the hub's thread */
     bool canceled;
     int64_t until_ns;               /* 0: no limit */
+    int64_t silent_ns;              /* when a wait for the answer is mentioned; 0: not chosen yet */
     struct exchange_answer *answer; /* NULL until the headers arrive */
     struct err why;                 /* code 0: no error */
     void (*heard)(void *ctx);
@@ -195,18 +197,23 @@ static int trouble(const struct exchange *x, struct err *e)
     return -x->why.code;
 }
 
-/* Waits for a change, with the lock held. Sets x->why on timeout. */
+/* Waits for a change, with the lock held. Sets x->why on timeout. A stream that has been answered
+ * may be quiet for ever. */
 static void wait_change(struct exchange *x)
 {
-    const struct timespec until = { .tv_sec = x->until_ns / TEXT_NS_PER_S,
-                                    .tv_nsec = x->until_ns % TEXT_NS_PER_S };
+    if (x->silent_ns == 0)
+        x->silent_ns = clock_wall_ns() + SILENCE_MS * TEXT_NS_PER_MS;
+    const int64_t ns = x->until_ns != 0 ? MIN(x->until_ns, x->silent_ns) : x->silent_ns;
+    const struct timespec until = { .tv_sec = ns / TEXT_NS_PER_S, .tv_nsec = ns % TEXT_NS_PER_S };
 
-    if (x->until_ns == 0)
-        (void)pthread_cond_wait(&x->changed, &x->hub->lock);
-    else if (pthread_cond_timedwait(&x->changed, &x->hub->lock, &until) == ETIMEDOUT &&
-             x->why.code == 0)
+    if (pthread_cond_timedwait(&x->changed, &x->hub->lock, &until) != ETIMEDOUT || x->why.code != 0)
+        return;
+    x->silent_ns = 0;
+    if (ns == x->until_ns)
         (void)err_set(&x->why, ERR_TIMEOUT, "node %s: its engine does not answer",
                       x->place->node_name);
+    else if (x->answer == NULL)
+        silence_break("an answer from the engine on ", x->place->node_name);
 }
 
 static void fill(Skep__ExchangeRequest *to, const struct exchange_request *r, struct arena *a)
@@ -345,9 +352,10 @@ int exchange_write(struct exchange *x, const void *data, size_t size, struct err
         if (rc < 0)
             break;
         if (room == 0) {
-            (void)pthread_cond_wait(&x->changed, &x->hub->lock);
+            wait_change(x);
             continue;
         }
+        x->silent_ns = 0;
         room = MIN(room, size);
         rc = buf_append(&x->out, at, room);
         if (rc < 0)

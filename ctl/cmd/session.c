@@ -13,6 +13,7 @@
 #include "common/mem.h"
 #include "ctl/client/client.h"
 #include "ctl/client/engine.h"
+#include "ctl/client/silence.h"
 
 enum { PIECE_BYTES = 32 << 10, FRAME_HEADER_BYTES = 8 };
 
@@ -179,6 +180,9 @@ int session_converse(struct session *s, struct err *e)
         s->over = 1;
         return err_errno(e, errno, "start the session");
     }
+    FILE *terminal = silence.terminal;
+
+    silence.terminal = NULL;
     bool raw = s->tty && s->interactive && make_raw(&before);
 
     (void)signal(SIGWINCH, on_size_changed);
@@ -198,6 +202,7 @@ int session_converse(struct session *s, struct err *e)
     wakeup_close(&stop);
     if (raw)
         (void)tcsetattr(STDIN_FILENO, TCSANOW, &before);
+    silence.terminal = terminal;
     return rc;
 }
 

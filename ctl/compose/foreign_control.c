@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/json_member.h"
 #include "ctl/client/engine.h"
+#include "ctl/client/silence.h"
 #include "ctl/compose/deployed.h"
 
 enum {
@@ -126,7 +127,7 @@ static bool tries_again(const struct foreign_control *x, int rc, uint64_t until_
 static int make_network(const struct foreign_control *x, json_t *was, json_t **ret, struct err *e)
 {
     struct ctl *c = x->foreign->project->ctl;
-    uint64_t until_ms = client_now_ms(c->client) + RELEASE_MS;
+    uint64_t began_ms = client_now_ms(c->client);
     struct engine_request r = { .node = x->foreign->node->id,
                                 .method = "POST",
                                 .path = "/networks/create" };
@@ -141,7 +142,9 @@ static int make_network(const struct foreign_control *x, json_t *was, json_t **r
         r.body = json_copy(was);
         (void)json_object_set_new(r.body, "CheckDuplicate", json_true());
         rc = engine_json(c->client, &r, ret, e);
-    } while (tries_again(x, rc, until_ms));
+        if (rc < 0 && client_now_ms(c->client) >= began_ms + SILENCE_MS)
+            silence_break("the agent to give up network ", json_member_text(was, "Name"));
+    } while (tries_again(x, rc, began_ms + RELEASE_MS));
     return rc;
 }
 

@@ -25,7 +25,6 @@ enum {
     LOOK_MS = 250,
     SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
-    CHECK_MS = 5000,      /* of waiting for a health check, before a person is told why */
     LAST_LINES = 20,
     REASON_BYTES = 400,
 };
@@ -44,14 +43,13 @@ enum phase {
 struct watched {
     const Skep__Service *deployed;
     bool must_complete, must_be_healthy, edited;
-    bool told_of_volume, told_of_check, tried;
+    bool told_of_volume, tried;
     bool held; /* see goal.h */
     enum phase phase;
     const Skep__Task *task; /* its status explains the phase; may be NULL */
     struct verdict verdict; /* this, `task` and `now` are valid during one look */
     const Skep__Service *now;
     uint64_t running_ms; /* since when it runs; 0: it does not */
-    uint64_t checked_ms; /* since when it awaits a health check; 0: it does not */
     char said[REASON_BYTES];
 };
 
@@ -309,31 +307,16 @@ static void tell(struct waiter *w, struct watched *x, bool settled)
     memcpy(x->said, line, sizeof(line));
 }
 
-/* A long interval looks like a start that hangs. */
-static void tell_of_check(struct waiter *w, struct watched *x, uint64_t now_ms)
+static const char *awaited_of(struct waiter *w, const struct watched *x)
 {
     const Skep__Task *t = x->task;
-    char text[TEXT_SHORT_MAX];
-    bool awaits = x->phase == PHASE_STARTING && t != NULL && task_started(t) && !t->was_healthy &&
-                  (task_state(t) == SKEP__TASK_STATE__TASK_STARTING || task_is_provisional(t)) &&
-                  task_has_health_check(t, x->now->spec);
+    bool checks = x->phase == PHASE_STARTING && t != NULL && task_started(t) && !t->was_healthy &&
+                  task_error(t)[0] == '\0' && task_has_health_check(t, x->now->spec);
 
-    if (!awaits || x->checked_ms == 0)
-        x->checked_ms = awaits ? now_ms : 0;
-    if (!awaits || x->told_of_check || now_ms - x->checked_ms < CHECK_MS ||
-        w->c->err_terminal == NULL)
-        return;
-    const Skep__HealthConfig *check = x->now->spec->task->container->healthcheck;
-    int64_t interval_ms =
-        check != NULL && check->start_interval > 0 ? 0 : hurry_interval_ms(w->c, check, t);
-
-    x->told_of_check = true;
-    if (interval_ms > 2 * CHECK_MS)
-        (void)fprintf(w->c->err,
-                      "%s waits for its regular health check, which runs every %s; start_interval "
-                      "in its healthcheck ends that wait sooner\n",
-                      compose_name(x->now->spec),
-                      text_format_duration(text, interval_ms * TEXT_NS_PER_MS));
+    return arena_printf(w->scratch, "%s: %s", compose_name(x->now->spec),
+                        checks      ? "its health check has yet to pass"
+                        : t != NULL ? reason_of(w, x)
+                                    : "its next task");
 }
 
 /* No other host is tried for a task that its data's host has rejected. */
@@ -475,23 +458,25 @@ static bool awaits_check(const struct waiter *w)
 }
 
 /* Sets w->started when all services run. */
-static int decide_start(struct waiter *w, bool overdue, struct err *e)
+static int decide_start(struct waiter *w, struct watch *watch, struct err *e)
 {
     uint64_t now_ms = client_now_ms(w->c->client);
     const struct watched *late = NULL;
     bool starting = false, retrying = false;
 
     for (struct watched *x = w->all; x < w->all + w->o->services->count; x++) {
-        bool settled = is_settled(w, x, now_ms, overdue);
+        bool settled = is_settled(w, x, now_ms, watch->overdue);
 
         tell(w, x, settled);
-        tell_of_check(w, x, now_ms);
         if (x->phase == PHASE_FAILED && !settled && !awaits_decision(w, x))
             return fail(w, x, OUTCOME_FAILED, e);
         starting |= x->phase == PHASE_STARTING && x->task != NULL &&
                     x->task->cause != SKEP__TASK_CAUSE__CAUSE_RESTARTED;
         retrying |= !settled && (x->phase != PHASE_WAITING || awaits_decision(w, x) ||
                                  release_has_trial(x->now));
+        /* A service that waits, waits for one that starts. */
+        if (!settled && (late == NULL || x->phase == PHASE_STARTING))
+            watch->awaited = awaited_of(w, x);
         if (!settled && late == NULL)
             late = x;
     }
@@ -501,7 +486,7 @@ static int decide_start(struct waiter *w, bool overdue, struct err *e)
     w->calm_since = starting ? UINT64_MAX : MIN(w->calm_since, w->tracker.version);
     if (starting || retrying || (now_ms - w->progress_ms >= w->stall_ms && awaits_check(w)))
         w->progress_ms = now_ms;
-    if (late != NULL && overdue)
+    if (late != NULL && watch->overdue)
         return fail(w, late, OUTCOME_TIMED_OUT, e);
     if (late != NULL && now_ms - w->progress_ms >= w->stall_ms)
         return fail(w, late, OUTCOME_FAILED, e);
@@ -599,7 +584,7 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
     if (attached && has_ended(w, &w->exit_code)) {
         watch->done = true;
     } else if (!w->started) {
-        rc = decide_start(w, watch->overdue, e);
+        rc = decide_start(w, watch, e);
     }
     if (rc == 0 && !w->started) {
         uint64_t waited_ms = w->hurry.waited_ms;
@@ -619,6 +604,7 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
     if (w->started) { /* the deadline is only for the start */
         watch->deadline_ms = 0;
         watch->overdue = false;
+        watch->awaited = NULL;
     }
     return rc == 0 && attached ? print_logs(w, e) : rc;
 }
@@ -657,7 +643,7 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
     }
     w.stall_ms += STALL_MS;
     w.hurry.monitors = o->verify;
-    int rc = watch_run(ctl_context(c), &watch, e);
+    int rc = watch_run(ctl_context(c), &watch, e, "the services to start");
 
     tracker_deinit(&w.tracker);
     tracker_deinit(&w.hurry.tracker);
@@ -692,6 +678,8 @@ static int look_at_stop(struct watch *watch, struct context *scratch, struct err
                 node_is_down(tracker_node(&w->tracker, t->node_id)))
                 continue;
             watch->done = false;
+            watch->awaited = arena_printf(scratch->arena, "%s to stop on %s", service_name(stopped),
+                                          node_name(tracker_node(&w->tracker, t->node_id)));
             if (watch->overdue)
                 return err_set(e, ERR_PRECONDITION,
                                "task %s has not stopped within --wait-timeout; it continues to "
@@ -720,7 +708,7 @@ int wait_stopped_within(struct ctl *c, const struct objects *services,
         watch.deadline_ms = client_now_ms(c->client) + limits->give_up_ms;
     for (size_t i = 0; i < services->count; i++)
         strings_add(&c->arena, &w.tracker.service_ids, services->items[i]->service->id);
-    int rc = watch_run(ctl_context(c), &watch, e);
+    int rc = watch_run(ctl_context(c), &watch, e, "the services to stop");
 
     tracker_deinit(&w.tracker);
     return rc == WATCH_TIMED_OUT ? watch.outage : rc;

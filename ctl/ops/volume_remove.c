@@ -96,7 +96,8 @@ static int set_aside(struct context *c, const Skep__Volume *v, bool force, struc
 
     w.deadline_ms = client_now_ms(c->client) + ASIDE_MS;
     if (rc == 0)
-        rc = watch_run(c, &w, e);
+        rc = watch_run(c, &w, e, "%s to set volume %s aside", v->holder->hostname,
+                       v->spec->annotations->name);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
@@ -108,7 +109,9 @@ int volume_check_pruned(struct context *c, const Skep__Volume *v, const Skep__Vo
                        .ctx = &u,
                        .pause_ms = IN_USE_PAUSE_MS,
                        .deadline_ms = since_ms + REFUSAL_MS };
-    int rc = client_is_dry(c->client) ? 0 : watch_run(c, &w, e);
+    int rc = client_is_dry(c->client)
+                 ? 0
+                 : watch_run(c, &w, e, "%s to delete a copy", copy->host->hostname);
 
     return w.done ? rc : 0; /* the order stands, even if the managers no longer answer */
 }

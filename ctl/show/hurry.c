@@ -100,7 +100,8 @@ static void estimate(const struct hurry *h, struct stage *all, struct stage *x)
     x->whole_ms = START_MS + MAX(x->whole_ms, check_ms + x->after_ms);
 }
 
-int64_t hurry_interval_ms(struct ctl *c, const Skep__HealthConfig *check, const Skep__Task *t)
+/* Asks the engine if `check` is NULL, or leaves the interval to the image. */
+static int64_t interval_ms_of(struct ctl *c, const Skep__HealthConfig *check, const Skep__Task *t)
 {
     const struct engine_request r = { .container = t->id,
                                       .method = "GET",
@@ -131,7 +132,7 @@ static struct hurried *record_of(struct hurry *h, struct ctl *c, const Skep__Hea
     if (!h->begun && t->status->container->started_at != 0)
         r->started_ms -=
             MAX(clock_wall_ns() - t->status->container->started_at, (int64_t)0) / TEXT_NS_PER_MS;
-    r->interval_ms = hurry_interval_ms(c, check, t);
+    r->interval_ms = interval_ms_of(c, check, t);
     r->next = h->tasks;
     h->tasks = r;
     return r;

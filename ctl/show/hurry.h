@@ -26,9 +26,6 @@ void hurry_look(struct hurry *h, struct ctl *c, struct context *scratch, uint64_
 
 /* Tells whether an early pass of such a task may stand for a regular one. */
 bool hurry_is_safe(const Skep__ServiceSpec *spec, Skep__TaskCause cause);
-/* Returns the interval of a task's health check. Its engine is asked, if `check` is NULL or leaves
- * that to the image. */
-int64_t hurry_interval_ms(struct ctl *c, const Skep__HealthConfig *check, const Skep__Task *t);
 /* Returns the time until the result of the next regular check should be known. */
 int64_t hurry_next_check_ms(int64_t interval_ms, int64_t age_ms);
 

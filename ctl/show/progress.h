@@ -69,6 +69,7 @@ struct progress_options {
     bool awaits_rules;   /* see rules_wait.h */
     int64_t timeout_ns;  /* 0 = as long as it takes */
     uint64_t changed_ms; /* when it was, with others that were waited for before; 0 = just now */
+    uint64_t trials_ms;  /* adds to timeout_ns */
     uint64_t version_before; /* of the spec; a rollback to it is not this command's. May be 0. */
     /* The service before a scaling or a start, or NULL. While the update that it had is held, the
      * wait is for replicas of any revision. */

@@ -391,7 +391,7 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     struct waiting *w = watch->ctx;
     int rc = tracker_read(&w->tracker, scratch, watch_limit_ms(watch, scratch, w->wait_ms), e);
 
-    if (client_is_outage(rc))
+    if (client_is_outage(rc) && w->c->err_terminal == NULL)
         screen_say(&w->screen, "overall progress", "no answer from the managers, trying again");
     if (rc < 0)
         return rc;
@@ -434,7 +434,7 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
     uint64_t started_ms = o->changed_ms != 0 ? o->changed_ms : client_now_ms(c->client);
     struct watch watch = { .look = look,
                            .ctx = &w,
-                           .deadline_ms = watch_deadline(started_ms, o->timeout_ns),
+                           .deadline_ms = watch_deadline(started_ms + o->trials_ms, o->timeout_ns),
                            .catch_interrupt = true };
     struct err e = { 0 };
 
@@ -444,8 +444,7 @@ int progress_wait(struct ctl *c, const struct progress_options *o)
     strings_add(&c->arena, &w.tracker.service_ids, o->service_id);
     strings_add(&c->arena, &w.hurry.tracker.service_ids, o->service_id);
     w.hurry.verifies = true;
-    (void)fflush(c->out);
-    int rc = watch_run(ctl_context(c), &watch, &e);
+    int rc = watch_run(ctl_context(c), &watch, &e, "service %s to converge", o->ref);
 
     if (rc != 0 && rc != -ERR_NOT_FOUND && !w.converged && !w.screen.quiet)
         (void)fprintf(

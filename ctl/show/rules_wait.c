@@ -88,6 +88,8 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     }
     w->loading = loading;
     w->looked = true;
+    watch->awaited = arena_printf(scratch->arena, "the proxy on %s to load the routes' rules",
+                                  strings_join(scratch->arena, &loading, ", "));
     watch->done = loading.count == 0 || watch->overdue;
     for (size_t i = 0; watch->done && i < list->n_faults; i++)
         take_fault(w, list->faults[i]);
@@ -135,8 +137,7 @@ int rules_wait(struct ctl *c, const Skep__Service *const *services, size_t count
     if (w.count == 0 || client_is_dry(c->client) || c->report.outcome == OUTCOME_INTERRUPTED)
         return 0;
     watch.deadline_ms = client_now_ms(c->client) + (uint64_t)WAIT_S * 1000;
-    (void)fflush(c->out);
-    int rc = watch_run(ctl_context(c), &watch, &e);
+    int rc = watch_run(ctl_context(c), &watch, &e, "the proxies to load the routes' rules");
 
     if (rc == WATCH_TIMED_OUT)
         rc = watch.outage;

@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/cli/cli.h"
+#include "ctl/client/silence.h"
 
 enum { BAR_WIDTH = 50 };
 
@@ -33,7 +34,7 @@ static void screen_print(const struct screen *s, const struct progress_line *l)
     if (s->terminal != NULL &&
         s->columns > strlen(l->id) + 2) /* one that wraps could not be drawn again */
         size = MIN(size, text_prefix(l->text, s->columns - strlen(l->id) - 2));
-    (void)fprintf(s->out, "%s: %.*s%s%s", l->id, bar[0] != '\0' ? PROGRESS_TEXT_MAX : (int)size,
+    (void)fprintf(s->out, "%s: %.*s%s%s\n", l->id, bar[0] != '\0' ? PROGRESS_TEXT_MAX : (int)size,
                   l->text, bar[0] != '\0' ? " " : "", bar);
 }
 
@@ -65,19 +66,23 @@ static void put(struct screen *s, const struct progress_line *l)
     if (at < s->count && strcmp(s->lines[at].text, l->text) == 0 && s->lines[at].step == l->step)
         return;
     (void)fflush(s->out);
+    /* The display begins anew below other output, which it would overwrite. */
+    size_t covered = s->terminal != NULL && silence.displayed != silence.writes ? s->count : 0;
+
+    for (size_t i = 0; i < covered; i++)
+        screen_print(s, &s->lines[i]);
     if (s->terminal != NULL && at < s->count)
         (void)fprintf(s->terminal, "\x1b[%zuA\r\x1b[2K", s->count - at);
     s->lines[at] = *l;
-    if (s->terminal != NULL || l->text[0] != '\0') {
+    if (s->terminal != NULL || l->text[0] != '\0')
         screen_print(s, l);
-        (void)fputc('\n', s->out);
-    }
     (void)fflush(s->out);
     if (s->terminal != NULL && at < s->count && s->count - at > 1) {
         (void)fprintf(s->terminal, "\x1b[%zuB", s->count - at - 1);
         (void)fflush(s->terminal);
     }
     s->count = MAX(s->count, at + 1);
+    silence.displayed = silence.writes;
 }
 
 /* A line that has left the terminal at its top could not be drawn again: what does not fit above

@@ -9,6 +9,7 @@
 #include "common/message.h"
 #include "common/os.h"
 #include "common/utf8.h"
+#include "ctl/client/silence.h"
 
 /* ---- characters ---- */
 
@@ -92,6 +93,7 @@ static ssize_t stream_write(void *cookie, const char *bytes, size_t count)
     size -= s->held_size;
     memcpy(s->held, text + size, s->held_size);
     text[size] = '\0';
+    silence.writes++;
     for (size_t at = 0; at < size;)
         at += put_character(s->terminal, text + at, size - at);
     return fflush(s->terminal) == 0 && ferror(s->terminal) == 0 ? (ssize_t)count : 0;

@@ -116,7 +116,7 @@ static int await_freed_ports(struct ctl *c, Skep__Service *sent, struct err *e)
                        .ctx = sent,
                        .pause_ms = LOOK_MS,
                        .deadline_ms = client_now_ms(c->client) + FREED_MS };
-    int rc = watch_run(ctl_context(c), &w, e);
+    int rc = watch_run(ctl_context(c), &w, e, "%s to give up its ports", service_name(sent));
 
     return rc == WATCH_TIMED_OUT ? w.outage : rc;
 }

@@ -91,7 +91,7 @@ struct waiter {
     bool quiet; /* only a failure is told */
     enum stack_mirrors_goal goal;
     bool is_new; /* the deployment gives a service a mirror */
-    bool moved, told;
+    bool moved;
     uint64_t error_ms;           /* when a volume first had an error; 0: never */
     uint64_t stage, progress_ms; /* the mirrors' stage, and when it last changed */
 };
@@ -151,10 +151,8 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     w->moved |= fills && (s.moving || s.lacking);
     watch->done = !waits || watch->overdue ||
                   has_stalled(w, s.stage, fills && s.moving, fills && s.error != NULL);
-    if (!watch->done && !w->told && !w->quiet) {
-        (void)fprintf(c->err, "Waiting for the mirror\n");
-        w->told = true;
-    }
+    if (s.lines.count > 0)
+        watch->awaited = arena_printf(scratch->arena, "the mirror: the %s", s.lines.items[0]);
     if (!watch->done || (w->goal == STACK_MIRRORS_CREATED && !s.creating))
         return 0;
     bool fails = fills && (s.lacking || s.creating);
@@ -176,7 +174,7 @@ static int run_waiter(struct waiter *w, int64_t timeout_ns, struct err *e)
     if (client_is_dry(c->client))
         return 0;
     watch.deadline_ms = watch_deadline(client_now_ms(c->client), timeout_ns);
-    int rc = watch_run(ctl_context(c), &watch, e);
+    int rc = watch_run(ctl_context(c), &watch, e, "the mirror");
 
     if (rc == WATCH_TIMED_OUT)
         rc = watch.outage;

@@ -29,7 +29,7 @@ struct waiter {
     const struct deployment *d;
     struct ctl *c;
     const Skep__Release *release; /* NULL: the deployment is part of none */
-    bool told;
+    bool told, start_failed;
     uint64_t deadline_ms; /* the caller's */
     uint64_t watched_ms;  /* when the watch was last not suspended */
     uint64_t return_ms;   /* the deadline for the rollback; 0: none has been seen yet */
@@ -127,12 +127,17 @@ static int look_at_verdict(struct watch *watch, struct context *scratch, struct 
         w->watched_ms = now_ms;
     rc = find_service(w, scratch, service_awaits_promotion, &canary, e);
     watch->done = canary != NULL || now_ms >= w->watched_ms + SUSPENDED_MS;
-    if (!w->told && !watch->done && r->state == RELEASE(WATCHED))
+    if (!w->told && !w->start_failed && !watch->done && r->state == RELEASE(WATCHED))
         (void)fprintf(w->c->err,
                       "Watching revision %" PRIu64 " until %d s after its last step. The cluster "
                       "takes it back or pauses it if it fails, also after Ctrl-C.\n",
                       r->number, RELEASE_WATCH_MS / 1000);
     w->told = true;
+    if (awaits_former_version(r))
+        watch->awaited = arena_printf(scratch->arena, "the former version of %s to serve",
+                                      w->d->plan.stack.name);
+    else if (r->state == RELEASE(WATCHED) && !w->start_failed)
+        watch->awaited = NULL;
     return rc;
 }
 
@@ -228,7 +233,8 @@ static int fail(struct waiter *w, struct err *e)
 
     if (back && w->return_ms == 0)
         (void)fprintf(c->err, "Returning to revision %" PRIu64 "\n", r->base_number);
-    const int rc = watch_run(ctl_context(c), &watch, e);
+    const int rc =
+        watch_run(ctl_context(c), &watch, e, "the former version of %s", w->d->plan.stack.name);
 
     if (w->stuck != NULL && r->rollback != ROLLBACK(UNPROVEN))
         (void)fprintf(c->err, "The former version of %s does not run yet; see 'ctl why %s'.\n",
@@ -248,7 +254,7 @@ int release_wait(const struct release_wait *o, struct err *e)
     struct ctl *c = o->deployment->plan.stack.ctl;
     struct waiter w = { .d = o->deployment,
                         .c = c,
-                        .told = o->start_failed,
+                        .start_failed = o->start_failed,
                         .deadline_ms = o->deadline_ms,
                         .watched_ms = client_now_ms(c->client) };
     struct watch watch = {
@@ -262,8 +268,8 @@ int release_wait(const struct release_wait *o, struct err *e)
     if (o->start_failed)
         watch.deadline_ms = MIN(w.deadline_ms != 0 ? w.deadline_ms : UINT64_MAX,
                                 client_now_ms(c->client) + AFTER_FAILURE_MS);
-    (void)fflush(c->out);
-    const int rc = watch_run(ctl_context(c), &watch, e);
+    const int rc = watch_run(ctl_context(c), &watch, e, "the verdict on the release of %s",
+                             w.d->plan.stack.name);
     const Skep__Release *r = w.release;
 
     /* A watch that a host has prolonged fails no command, since 0.6.0 ended it with success. */

@@ -1,7 +1,10 @@
 #include "ctl/watch/watch.h"
 
+#include <stdarg.h>
+
 #include "common/backoff.h"
 #include "common/text.h"
+#include "ctl/client/silence.h"
 
 enum {
     RETRY_MS = 500, /* between looks during an outage */
@@ -57,12 +60,38 @@ int watch_for_change(struct watch *w, struct context *c, struct err *e)
     return rc;
 }
 
-int watch_run(const struct context *c, struct watch *w, struct err *e)
+struct quiet {
+    uint64_t since_ms; /* UINT64_MAX: the caller's own output says what goes on */
+    unsigned writes;   /* silence.writes at that time */
+};
+
+/* Says what is awaited after SILENCE_MS without output. A progress display cannot say that the
+ * managers are gone, and neither can a stream. */
+static void end_silence(struct quiet *q, const struct watch *w, uint64_t now_ms)
+{
+    bool drawn = silence.displayed == silence.writes &&
+                 (q->writes != silence.writes || q->since_ms == UINT64_MAX);
+
+    if (w->outage == 0 && (w->awaited == NULL || drawn))
+        *q = (struct quiet){ UINT64_MAX, silence.writes };
+    else if (q->since_ms == UINT64_MAX || q->writes != silence.writes)
+        *q = (struct quiet){ now_ms, silence.writes };
+    else if (now_ms - q->since_ms >= SILENCE_MS)
+        silence_break(w->outage != 0 ? "the managers, which do not answer" : w->awaited, "");
+}
+
+int watch_run(const struct context *c, struct watch *w, struct err *e, const char *awaited, ...)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     struct context scratch = *c;
+    struct quiet quiet = { client_now_ms(c->client), silence.writes };
     uint64_t outage_since_ms = 0;
+    char text[SILENCE_TEXT_BYTES];
+    va_list args;
 
+    va_start(args, awaited);
+    (void)vsnprintf(text, sizeof(text), awaited, args);
+    va_end(args);
     scratch.arena = &arena;
     if (w->catch_interrupt)
         client_catch_interrupt(c->client, false);
@@ -70,6 +99,7 @@ int watch_run(const struct context *c, struct watch *w, struct err *e)
         arena_reset(&arena);
         *e = (struct err){ 0 };
         w->overdue = w->deadline_ms != 0 && client_now_ms(c->client) >= w->deadline_ms;
+        w->awaited = text;
         int rc = w->look(w, &scratch, e);
 
         if (w->done || (rc < 0 && !client_is_outage(rc)))
@@ -84,6 +114,7 @@ int watch_run(const struct context *c, struct watch *w, struct err *e)
             return rc;
         if (w->overdue)
             return WATCH_TIMED_OUT;
+        end_silence(&quiet, w, client_now_ms(c->client));
         if (rc < 0) {
             w->version = 0;
             pause_ms = MIN(backoff_elapsed_ms(outage_ms, RETRY_MS, RETRY_MS_MAX),

@@ -1,5 +1,6 @@
 /* Waits for a state of the cluster. Every command that waits uses this loop, so all of them treat a
- * deadline, an outage of the managers and Ctrl-C alike. One thread. */
+ * deadline, an outage of the managers and Ctrl-C alike, and none is silent at a terminal. One
+ * thread. */
 #ifndef SKEP_CTL_WATCH_WATCH_H
 #define SKEP_CTL_WATCH_WATCH_H
 
@@ -17,6 +18,7 @@ struct watch {
     uint64_t deadline_ms; /* on the client's clock; 0: none */
     bool catch_interrupt; /* Ctrl-C ends the wait instead of the process */
     bool done;
+    const char *awaited; /* a look may refine watch_run()'s text; NULL: its own output says it */
 
     /* The loop sets these for the look and for the caller. */
     bool overdue;     /* the deadline has passed, so this look is the last */
@@ -25,8 +27,10 @@ struct watch {
 };
 
 /* Looks at least once. Returns 0 when the wait is done, WATCH_TIMED_OUT, -ERR_CANCELED after
- * Ctrl-C, or the error of the last look. An outage is an error after CLIENT_OUTAGE_MS. */
-int watch_run(const struct context *c, struct watch *w, struct err *e) MUST_CHECK;
+ * Ctrl-C, or the error of the last look. An outage is an error after CLIENT_OUTAGE_MS.
+ * `awaited` is a format that completes "Waiting for ", with the names that the user knows. */
+int watch_run(const struct context *c, struct watch *w, struct err *e, const char *awaited, ...)
+    PRINTF(4, 5) MUST_CHECK;
 
 /* Returns the deadline for an option such as --wait-timeout, for which 0 means no limit. */
 uint64_t watch_deadline(uint64_t start_ms, int64_t timeout_ns);

@@ -161,6 +161,7 @@ static void fake_create(struct fake *k, const Skep__ServiceCreateRequest *r,
 
     k->sent = (Skep__ServiceSpec *)message_clone_arena(&k->arena, &r->spec->base);
     service.id = (char *)(uintptr_t)FAKE_WEB;
+    service.spec = r->spec;
     out.service = &service;
     answer(f, &out.base);
 }
@@ -331,6 +332,8 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         answer(f, &k->health->base);
     } else if (w->method == SKEP__METHOD__METHOD_PROBLEM_LIST && k->problems != NULL) {
         answer(f, k->problems);
+    } else if (w->method == SKEP__METHOD__METHOD_PROJECT_GET && k->project != NULL) {
+        answer(f, k->project);
     } else if (w->method == SKEP__METHOD__METHOD_SWARM_JOIN) {
         k->joined_with = arena_strdup(&k->arena, ((const Skep__SwarmJoinRequest *)w->body)->token);
         answer(f, &((Skep__SwarmJoinResponse)SKEP__SWARM_JOIN_RESPONSE__INIT).base);

@@ -51,6 +51,7 @@ struct fake {
     const Skep__NetworkCheckResponse *check;   /* the answer to network check */
     const Skep__ClusterHealthResponse *health;
     const ProtobufCMessage *problems; /* NULL: it is too old to list them */
+    const ProtobufCMessage *project;  /* the answer to PROJECT_GET */
     const ProtobufCMessage *routes;   /* the list of routes */
     const ProtobufCMessage
         *backup_answer; /* to `ctl backup` and `volume verify`; NULL: they fail */

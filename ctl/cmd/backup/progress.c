@@ -188,7 +188,11 @@ static int look_at_run(struct watch *w, struct context *scratch, struct err *e)
         return rc;
     print_notes(f, scratch->arena, o->backup_run);
     print_changed_steps(f, scratch->arena, o->backup_run);
-    (void)fflush(f->c->out);
+    for (size_t i = o->backup_run->n_steps; i-- > 0;) {
+        if (o->backup_run->steps[i]->state == STATE(RUNNING))
+            w->awaited = arena_printf(scratch->arena, "this step: %s",
+                                      step_text(f, scratch->arena, o->backup_run->steps[i]));
+    }
     w->done = o->backup_run->ended_at != 0;
     if (w->done)
         f->status = conclude(f->c, o->backup_run);
@@ -239,7 +243,7 @@ int backup_follow(struct ctl *c, const Skep__BackupRun *run)
                   id_short(&c->arena, run->id));
     print_notes(&f, &c->arena, run);
     read_names(&f);
-    int rc = watch_run(ctl_context(c), &w, &e);
+    int rc = watch_run(ctl_context(c), &w, &e, "the %s to end", backup_run_name(run));
 
     if (rc == -ERR_CANCELED)
         return ctl_fail(c, "the %s continues in the background; 'ctl backup run --cancel' ends it",

@@ -314,7 +314,7 @@ static int await_no_need(struct ctl *c, const struct roster_node *n, struct err 
                        .ctx = &wait,
                        .pause_ms = LOOK_MS,
                        .deadline_ms = wait.began_ms + NEED_MS };
-    int rc = watch_run(ctl_context(c), &w, e);
+    int rc = watch_run(ctl_context(c), &w, e, "the cluster to do without %s", n->name);
 
     return rc == WATCH_TIMED_OUT ? err_set(e, ERR_TIMEOUT, "the managers do not answer") : rc;
 }
@@ -358,7 +358,7 @@ int evacuate_node(struct ctl *c, const struct roster_node *n)
     int status = node_drain_before_removal(c, n->id.s);
 
     if (status == 0) {
-        rc = watch_run(ctl_context(c), &volumes, &e);
+        rc = watch_run(ctl_context(c), &volumes, &e, "the volumes to leave %s", n->name);
         if (rc == 0)
             rc = image_hand_over(ctl_context(c), n->id.s, &e);
         if (rc == 0)
@@ -429,6 +429,6 @@ int evacuate_await_copies(struct ctl *c, const struct roster_node *n)
     int rc = ctl_only_warn(c, image_hand_over(ctl_context(c), n->id.s, &e), &e);
 
     if (rc == 0)
-        rc = watch_run(ctl_context(c), &w, &e);
+        rc = watch_run(ctl_context(c), &w, &e, "new copies of the data of %s", n->name);
     return rc < 0 ? ctl_error(c, rc, &e) : 0;
 }

@@ -64,8 +64,7 @@ static int set_role(struct ctl *c, struct roster_node *n, Skep__NodeRole role, s
 
     if (n->manager != (role == ROLE(MANAGER)))
         (void)fprintf(c->out, "Make %s a %s\n", n->name, n->manager ? "worker" : "manager");
-    (void)fflush(c->out);
-    int rc = watch_run(ctl_context(c), &w, e);
+    int rc = watch_run(ctl_context(c), &w, e, "the new role of %s", n->name);
 
     n->manager = role == ROLE(MANAGER);
     if (rc != WATCH_TIMED_OUT)
@@ -97,7 +96,7 @@ static int await_verdict(struct ctl *c, struct roster_node *n, uint32_t wait_ms,
                        .ctx = n,
                        .pause_ms = LOOK_MS,
                        .deadline_ms = client_now_ms(c->client) + wait_ms };
-    int rc = watch_run(ctl_context(c), &w, e);
+    int rc = watch_run(ctl_context(c), &w, e, "%s to be ready or down", n->name);
 
     return MIN(rc, 0);
 }
@@ -172,7 +171,7 @@ static int forget_node(struct remover *m, struct err *e)
 {
     struct watch w = { .look = look_at_removal, .ctx = m->node, .pause_ms = LOOK_MS };
     struct roster *r = &m->lookup.roster;
-    int rc = watch_run(ctl_context(m->c), &w, e);
+    int rc = watch_run(ctl_context(m->c), &w, e, "the removal of %s", m->node->name);
 
     if (rc < 0)
         return rc;

@@ -243,7 +243,7 @@ static int compose_wait(struct ctl *c)
     for (size_t i = 0; rc == 0 && i < d.selected.count; i++)
         strings_add(&c->arena, &tracker.service_ids, d.selected.items[i]->service->id);
     if (rc == 0)
-        rc = watch_run(ctl_context(c), &starts, &e);
+        rc = watch_run(ctl_context(c), &starts, &e, "the containers of %s to start", d.name);
     tracker_deinit(&tracker);
     if (rc == 0)
         rc = containers_list(c, &d.selected, COMPOSE_ALL, &list, &e);

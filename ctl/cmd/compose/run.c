@@ -140,7 +140,9 @@ static int await_task(struct ctl *c, const struct objects *service, Skep__TaskSt
     struct awaited_task a = { c, service, state, client_now_ms(c->client), ret };
     struct watch w = { .look = look, .ctx = &a };
 
-    return watch_run(ctl_context(c), &w, e);
+    return watch_run(ctl_context(c), &w, e, "the container of %s to %s",
+                     service_name(service->items[0]->service),
+                     state == SKEP__TASK_STATE__TASK_COMPLETE ? "end" : "start");
 }
 
 /* Attaches to the prepared container, starts it, and relays its streams until it exits. */

@@ -287,6 +287,8 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         hurry_successors(w, scratch, d.node->id);
     if (waits && w->overdue && f->screen.quiet)
         list_remaining(f->c, &d);
+    if (f->address_ms != 0)
+        w->awaited = NULL;
     f->empty &= address == NULL;
     return 0;
 }
@@ -302,8 +304,7 @@ static int follow(struct follower f, uint64_t deadline_ms)
                        .catch_interrupt = !f.removes };
     struct err e = { 0 };
 
-    (void)fflush(c->out);
-    int rc = watch_run(ctl_context(c), &w, &e);
+    int rc = watch_run(ctl_context(c), &w, &e, "the drain of node %s", node_ref);
 
     json_decref(f.reported);
     tracker_deinit(&f.hurry.tracker);

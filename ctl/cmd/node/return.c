@@ -85,8 +85,7 @@ int node_return_wait(struct ctl *c, const char *node_ref)
                        .catch_interrupt = true };
     struct err e = { 0 };
 
-    (void)fflush(c->out);
-    int rc = watch_run(ctl_context(c), &w, &e);
+    int rc = watch_run(ctl_context(c), &w, &e, "node %s and its volumes", node_ref);
 
     if (rc == -ERR_CANCELED) {
         report_outcome(c, NULL, OUTCOME_INTERRUPTED);

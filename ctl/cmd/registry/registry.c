@@ -209,7 +209,7 @@ static int wait_for_helper(struct ctl *c, char *registry, struct err *e)
     struct watch w = { .look = look_at_login,
                        .ctx = registry,
                        .deadline_ms = client_now_ms(c->client) + FIRST_RUN_MS_MAX };
-    int rc = watch_run(ctl_context(c), &w, e);
+    int rc = watch_run(ctl_context(c), &w, e, "the leader to run the helper for %s", registry);
 
     if (rc < 0 && w.done)
         (void)fprintf(c->err,

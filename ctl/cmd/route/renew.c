@@ -111,7 +111,6 @@ static bool has_ended(struct renewal *r, struct arena *a, const Skep__RouteListR
                       name, time_text(a, route->expires_at));
     else
         return false;
-    (void)fflush(r->c->out);
     return true;
 }
 
@@ -130,6 +129,8 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
     }
     r->names.count = kept;
     w->done = kept == 0;
+    w->awaited = arena_printf(scratch->arena, "a new certificate for %s",
+                              strings_join(scratch->arena, &r->names, ", "));
     return 0;
 }
 
@@ -158,7 +159,7 @@ static int route_renew(struct ctl *c)
         .look = look, .ctx = &r, .pause_ms = LOOK_MS, .deadline_ms = ctl_wait_deadline(c)
     };
 
-    rc = watch_run(ctl_context(c), &w, &e);
+    rc = watch_run(ctl_context(c), &w, &e, "the new certificates");
     if (rc < 0)
         return ctl_error(c, rc, &e);
     for (size_t i = 0; i < r.names.count; i++)

@@ -119,7 +119,7 @@ static int wait_for_rollout(struct rotation *r)
         return 0;
     if (status != 0)
         w.deadline_ms = client_now_ms(c->client) + watch_limit_ms(&w, ctl_context(c), VERDICT_MS);
-    int rc = watch_run(ctl_context(c), &w, &e);
+    int rc = watch_run(ctl_context(c), &w, &e, "the rollout of %s %s", r->word, r->name);
 
     if (rc == WATCH_TIMED_OUT) /* the last look was not answered */
         rc = w.outage;

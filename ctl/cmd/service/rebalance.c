@@ -131,7 +131,8 @@ static int follow_all(struct ctl *c, const struct rebalance_order *o)
                            .deadline_ms = deadline_ms,
                            .catch_interrupt = true };
         struct err e = { 0 };
-        int rc = watch_run(ctl_context(c), &w, &e);
+        int rc =
+            watch_run(ctl_context(c), &w, &e, "the rebalancing of %s", service_name(f.service));
 
         if (rc == -ERR_CANCELED) {
             f.outcome = OUTCOME_INTERRUPTED;

@@ -84,7 +84,7 @@ static int wait_for_result(struct ctl *c, struct started *s)
     };
     const char *name = service_name(s->service);
     struct err e = { 0 };
-    int rc = watch_run(ctl_context(c), &w, &e);
+    int rc = watch_run(ctl_context(c), &w, &e, "the run of %s to end", name);
 
     if (rc == -ERR_CANCELED) {
         (void)ctl_fail(c, "the run continues; 'ctl service ps %s' shows it", name);

@@ -187,7 +187,8 @@ static int stack_deploy(struct ctl *c)
                                       .notices = &notices,
                                       .ref = d.plan.services.items[i]->annotations->name,
                                       .quiet = flags_bool(c->flags, "quiet"),
-                                      .changed_ms = changed_ms + release_trials_ms(&d),
+                                      .changed_ms = changed_ms,
+                                      .trials_ms = release_trials_ms(&d),
                                       .timeout_ns = flags_duration(c->flags, "wait-timeout") };
         const Skep__Service *before = deployment_find(&d, o.ref);
 

@@ -45,14 +45,17 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
 }
 
 /* Waits until no task of the removed services is left. */
-static int wait_for_tasks(struct ctl *c, const struct objects *services, struct err *e)
+static int wait_for_tasks(struct ctl *c, const char *stack, const struct objects *services,
+                          struct err *e)
 {
     Skep__ObjectFilter f = SKEP__OBJECT_FILTER__INIT;
     struct watch w = { .look = look, .ctx = &f, .pause_ms = LOOK_AGAIN_MS };
 
     for (size_t i = 0; i < services->count; i++)
         LIST_ADD(&c->arena, f.n_service_ids, f.service_ids, services->items[i]->service->id);
-    return services->count > 0 ? watch_run(ctl_context(c), &w, e) : 0;
+    return services->count > 0
+               ? watch_run(ctl_context(c), &w, e, "the tasks of stack %s to stop", stack)
+               : 0;
 }
 
 static int remove_stack(struct ctl *c, const char *stack, void *ctx, struct err *e)
@@ -86,7 +89,7 @@ static int remove_stack(struct ctl *c, const char *stack, void *ctx, struct err 
                        stack);
     if (flags_bool(c->flags, "detach") || client_is_dry(c->client))
         return 0;
-    return wait_for_tasks(c, &lists[0], e);
+    return wait_for_tasks(c, stack, &lists[0], e);
 }
 
 static int stack_rm(struct ctl *c)

@@ -175,9 +175,8 @@ static int rotate(struct ctl *c)
         return CMD_EXIT_FAILED;
     if (flags_bool(c->flags, "detach"))
         return 0;
-    (void)fflush(c->out);
     r.old_digest = cluster->root_ca != NULL ? cluster->root_ca->digest : "";
-    rc = watch_run(ctl_context(c), &w, &e);
+    rc = watch_run(ctl_context(c), &w, &e, "all nodes to take the new root CA");
     if (rc < 0) {
         (void)fprintf(c->out, "Operation continuing in background.\n"
                               "Use `ctl info` to check progress.\n");

@@ -96,6 +96,7 @@ static int look_at_arrival(struct watch *w, struct context *scratch, struct err 
     struct objects services = { 0 };
     int rc = problems_get(scratch, &list, e);
 
+    w->awaited = NULL;
     if (rc < 0 || list->frozen)
         return rc;
     bool arrived = true, fails = false, calling = false;
@@ -143,8 +144,7 @@ void swarm_show_floating(struct ctl *c, const Skep__FloatingSettings *settings)
     if (settings == NULL || settings->n_addresses == 0 || !heading_is_for_person(c) ||
         !(flags_given(c->flags, "floating-address") || flags_given(c->flags, "floating-hook")))
         return;
-    (void)fflush(c->out);
     (void)fputs("Waiting for the floating address; Ctrl-C ends only the wait.\n", c->err);
-    if (watch_run(ctl_context(c), &w, &e) != 0)
+    if (watch_run(ctl_context(c), &w, &e, "the floating address") != 0)
         (void)fputs("The floating address was not seen to arrive; see 'ctl status'.\n", c->err);
 }

@@ -140,6 +140,7 @@ static int read_some(struct watch *w, struct context *scratch, struct err *e)
     r.wait_ms = v->body.wait_ms = v->begun ? wait_ms(v) : 0;
     int rc = context_call(scratch, &r, &m, e);
 
+    w->awaited = NULL;
     w->done = rc < 0 && !v->begun; /* there is no stream to resume yet */
     if (rc < 0)
         return rc;
@@ -174,7 +175,7 @@ static int system_events(struct ctl *c)
         return CMD_EXIT_FAILED;
     v.body.explained = flags_bool(c->flags, "explain");
     v.start_ms = client_now_ms(c->client);
-    rc = watch_run(ctl_context(c), &w, &e);
+    rc = watch_run(ctl_context(c), &w, &e, "events");
     return rc < 0 ? ctl_error(c, rc, &e) : v.status;
 }
 

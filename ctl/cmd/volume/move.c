@@ -151,13 +151,15 @@ static int follow(struct follower *f, struct err *e)
     };
     struct watch tasks = { .look = look_at_tasks, .ctx = f, .pause_ms = TASKS_LOOK_MS };
 
-    (void)fflush(f->c->out);
-    int rc = watch_run(ctl_context(f->c), &operation, e);
+    int rc =
+        watch_run(ctl_context(f->c), &operation, e, "the move of volume %s", name_of(f->volume));
 
     if (rc < 0 || f->error[0] != '\0')
         return rc;
     rc = client_sleep(f->c->client, TASKS_LOOK_MS, e); /* the leader has yet to replace the tasks */
-    return rc < 0 ? rc : watch_run(ctl_context(f->c), &tasks, e);
+    return rc < 0 ? rc
+                  : watch_run(ctl_context(f->c), &tasks, e, "the tasks of volume %s to start",
+                              name_of(f->volume));
 }
 
 static int conclude(const struct follower *f, bool cancelled)

@@ -70,7 +70,7 @@ static int volume_undelete(struct ctl *c)
     if (rc == 0)
         rc = context_send(ctl_context(c), METHOD(VOLUME_UNDELETE), &body.base, NULL, &e);
     if (rc == 0)
-        rc = watch_run(ctl_context(c), &w, &e);
+        rc = watch_run(ctl_context(c), &w, &e, "the volumes of %s to come back", body.name);
     if (rc == 0 && f.status == 0)
         (void)fprintf(c->out, "Replaced data is set aside until 'ctl volume prune'. If the "
                               "project is down, deploy it again.\n");

@@ -78,7 +78,7 @@ static int volume_verify(struct ctl *c)
     if (rc < 0 || flags_bool(c->flags, "detach"))
         return rc < 0 ? ctl_error(c, rc, &e) : 0;
     f.begun = (const Skep__VolumeVerifyResponse *)answer;
-    rc = watch_run(ctl_context(c), &w, &e);
+    rc = watch_run(ctl_context(c), &w, &e, "the comparison of volume %s", body.ref);
     if (rc == 0)
         return f.status;
     (void)fprintf(c->out, "The comparison continues; `ctl volume inspect %s` shows it.\n",

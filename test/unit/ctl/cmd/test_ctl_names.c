@@ -158,6 +158,23 @@ TEST_LOOP(a_likely_guess_leads_to_the_command, 0, ARRAY_LEN(guesses))
     HAS(last.err, guesses[_i].hint);
 }
 
+TEST(every_group_names_a_mistyped_command)
+{
+    RUN("--help"); /* registers the groups */
+    for (size_t i = 0; cmd_group(i) != NULL; i++) {
+        RUN(cmd_group(i), "xyzzy");
+        ck_assert_int_eq(last.status, CMD_EXIT_FAILED);
+        HAS(last.err, arena_printf(&manager.arena, "command: ctl %s xyzzy\n", cmd_group(i)));
+        LACKS(last.err, "Did you mean");
+        LACKS(last.err, "Docker");
+    }
+    RUN("image", "prnue");
+    HAS(last.err, "Did you mean 'ctl image prune'?");
+    RUN("image", "rm", "a");
+    ck_assert_int_eq(last.status, CMD_EXIT_FAILED);
+    HAS(last.err, "docker.sock image rm\n");
+}
+
 TEST(the_help_names_the_counterpart)
 {
     RUN("swarm", "update", "--help");

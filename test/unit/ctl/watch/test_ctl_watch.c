@@ -65,7 +65,7 @@ static int play(struct scene *s, struct watch *w, struct err *e)
     w->look = look;
     w->ctx = s;
     w->pause_ms = PAUSE_MS;
-    int rc = watch_run(&c, w, e);
+    int rc = watch_run(&c, w, e, "service %s", "web");
 
     client_close(c.client);
     return rc;
