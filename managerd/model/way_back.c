@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/release.h"
 #include "common/model/service.h"
 #include "common/model/shared_files.h"
 #include "common/model/task.h"
@@ -166,4 +167,35 @@ bool way_back_is_closed(const struct store *s, const Skep__Service *service)
     return protected_service(s, service->spec) != NULL &&
            (way_back_runs_once(s, service, since) ||
             way_back_written_path(s, service, service->previous_spec, since) != NULL);
+}
+
+bool way_back_stands_by(const struct store *s, const Skep__Service *service, const Skep__Task *t)
+{
+    const Skep__UpdateStatus *u = service != NULL ? service->update_status : NULL;
+    const Skep__Revision *r = u != NULL && (u->awaits_verdict || u->rejected_version != 0)
+                                  ? store_task_revision(s, t)
+                                  : NULL;
+
+    if (r == NULL)
+        return false;
+    if (way_back_same_version(r->spec, service->spec))
+        return u->awaits_verdict && service_is_paused(service);
+    return (u->awaits_verdict && !service_is_paused(service)) ||
+           (u->rejected_version != 0 && t->spec_version >= u->rejected_version);
+}
+
+uint64_t way_back_rejected_version(const struct store *s, const Skep__Service *service)
+{
+    uint64_t version = 0;
+    struct store_iter it;
+
+    if (release_has_trial(service))
+        return 0;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_is_wanted(t) && way_back_stands_by(s, service, t) &&
+            (version == 0 || t->spec_version < version))
+            version = t->spec_version;
+    }
+    return version;
 }

@@ -29,6 +29,10 @@ up_at_terminal() { lab exec m1 env -C /opt/lasting/site STATUS="$1" script -qec 
 statuses() { lab exec client curl -sS -m 5 -w '%{http_code}\n' 'https://site.test/#[1-10]' | sort -u; }
 all_answer() { [ "$(statuses)" = "$1" ]; }
 start_visitors() { lab exec client setsid -f curl -s --rate 5/s 'https://site.test/#[1-2000]' </dev/null &>/dev/null; }
+note_answers() {
+    lab exec client setsid -f sh -c "curl -s --rate 20/s -w '%{stderr}%{http_code}\n' 'https://site.test/#[1-2000]' 2>/tmp/answers" </dev/null &>/dev/null
+}
+only_good_answers() { [ "$(lab exec client sort -u /tmp/answers | xargs)" = "200 201" ]; }
 
 check "a project" write_project
 check "with a name" lab acme dns site.test 10.77.0.11
@@ -42,8 +46,10 @@ check "a bad release fails the command" test $? -eq 1
 says "which says who serves" 'former replicas of site_web get its requests' echo "$output"
 eventually 10 "the former replica answers every request" all_answer 200
 
+check "further visitors note their answers" note_answers
 output=$(up_at_terminal 201)
 check "a correction succeeds" test $? -eq 0
 says "and says what it waits for" 'web: keeps former replicas until' echo "$output"
 check "it gets every request" all_answer 201
+check "and no visitor has met the rejected replica meanwhile" only_good_answers
 finish

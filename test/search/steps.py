@@ -95,9 +95,13 @@ class Steps:
         """Deploys a good release of the main branch, as a team does after any trouble."""
         while self.before_correction:
             self.before_correction.pop()()
+        is_safe = (self.scene.is_alone and self.app['seamless'] and self.deployed.defect == 'errors'
+                   and self.visitors.traffic == 'busy' and self.are_served())
         self.scene.is_alone = False  # No plan or promise holds for a project in trouble.
         self.main.commit(version=next(self.numbers), defect='', start=0)
         result = self.deploy(self.main, '--build', '--remove-orphans', '--yes', '--wait')
+        if is_safe and judge.failures(requests := self.requests(result.began)):
+            self.fail('no harm', f'visitors were served before the correction, but {judge.describe(requests)}')
         if result.status != 0 or not self.wait(60, self.site_works):
             self.fail('no harm', f'a good release does not repair the project: {result.last_line}')
             self.close('--remove-orphans')

@@ -165,15 +165,6 @@ bool cluster_task_is_condemned(const struct store *s, const Skep__Task *t)
     return false;
 }
 
-bool cluster_task_stands_by(const struct store *s, const Skep__Task *t)
-{
-    const Skep__Service *service = store_service(s, t->service_id);
-
-    return service->update_status != NULL && service->update_status->awaits_verdict &&
-           way_back_same_version(store_task_revision(s, t)->spec, service->spec) ==
-               (service->update_status->state == SKEP__UPDATE_STATUS__STATE__PAUSED);
-}
-
 /* O11: a running task is not stopped for a successor that cannot take over yet: one without a node,
  * or in an update without its image. Checked only where decisions are applied at once. */
 static int check_stop(const struct world *w, const Skep__Task *t, struct err *e)

@@ -20,7 +20,5 @@ int cluster_rules_converged(const struct world *w, struct err *e) MUST_CHECK;
 /* Tells whether t belongs to a failed release, and a task of the former version has run. Such a
  * task does not wait for its own successor. */
 bool cluster_task_is_condemned(const struct store *s, const Skep__Task *t);
-/* Tells whether a trial, or the pause after it, leaves the task requests only as a last resort. */
-bool cluster_task_stands_by(const struct store *s, const Skep__Task *t);
 
 #endif

@@ -62,12 +62,6 @@ bool release_member_ails(const struct release_look *l, const struct release_memb
     return !served || crashes > 1;
 }
 
-/* The replicas of a paused release get requests again until its correction has replaced them. */
-static bool replaces_unfinished(const struct release_member *m)
-{
-    return m->service->replaced_spec != NULL && service_is_updating(m->service);
-}
-
 bool release_is_under_way(const struct release_look *l)
 {
     struct store_iter it;
@@ -77,7 +71,7 @@ bool release_is_under_way(const struct release_look *l)
             continue;
         /* A trial stands for the last step, also for the services that wait for it. */
         if (release_is_on_trial(l, m) ||
-            (l->watch->tried_count > 0 && !replaces_unfinished(m) &&
+            (l->watch->tried_count > 0 &&
              reason_is_dependency(update_reason(m->service->update_status))))
             continue;
         if (service_is_updating(m->service) || service_awaits_promotion(m->service))
@@ -97,7 +91,7 @@ bool release_awaits_first_tasks(const struct release_look *l)
     struct store_iter it;
 
     EACH_MEMBER (m, l) {
-        bool served = false, starts = replaces_unfinished(m), matters = m->runs_once;
+        bool served = false, starts = false, matters = m->runs_once;
 
         EACH_TASK (t, l, m, it) {
             matters |= service_gets_requests(m->service->spec, t);

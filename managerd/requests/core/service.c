@@ -24,6 +24,7 @@
 #include "managerd/model/validation/order.h"
 #include "managerd/model/validation/validate.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/model/way_back.h"
 #include "managerd/requests/core/canary.h"
 #include "managerd/requests/core/filter.h"
 #include "managerd/requests/core/https.h"
@@ -633,6 +634,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
                        "changed nothing; look at it and try again",
                        old->spec->annotations->name);
     status.started_at = env->core->wall_ns;
+    status.rejected_version = way_back_rejected_version(env->core->store, old);
     service.update_status = &status;
     if (!req->rollback)
         rc = update(env, req, old, &service, e);
@@ -695,6 +697,7 @@ size_t control_service_follow(const struct control_env *env, const Skep__Service
     status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
     status.message = (char *)"update in progress";
     status.started_at = env->core->wall_ns;
+    status.rejected_version = way_back_rejected_version(env->core->store, old);
     service.spec = spec;
     service.update_status =
         service_is_job(spec) || file_run_stands(env->core->store, old) ? NULL : &status;

@@ -1,5 +1,6 @@
 /* Sends requests to a protected stack, and reports them as the hosts' proxies do. A request passes
  * web, api and db. An image with the tag "errors-N" fails N % of those that it gets. */
+#include "managerd/model/way_back.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 
@@ -23,7 +24,8 @@ double mix_share_served(struct life *l, const struct member *m)
         if (!is_up(t))
             continue;
         const char *tag = strstr(life_spec_of(l, t)->task->container->image, "errors-");
-        const bool aside = cluster_task_stands_by(l->world.store, t);
+        const bool aside =
+            way_back_stands_by(l->world.store, store_service(l->world.store, t->service_id), t);
 
         count[aside]++;
         if (is_reachable(l, host_of(t)) &&

@@ -98,22 +98,18 @@ static struct endpoint *endpoint_of(const struct dispatcher *d, const Skep__Task
     return ep != NULL && ep->place != NULL && !ep->removed ? ep : NULL;
 }
 
-static bool keeps_former(const Skep__Service *s)
+static bool has_standby(const Skep__Service *s)
 {
-    return s != NULL && s->update_status != NULL && s->update_status->awaits_verdict;
+    return s != NULL && s->update_status != NULL &&
+           (s->update_status->awaits_verdict || s->update_status->rejected_version != 0);
 }
 
-/* The former replicas stand by from a release's trial on, and the new ones after its failure. */
 static enum serving serving_of(const struct store *s, const struct place *p, const Skep__Task *t)
 {
     if (!p->up || p->missed || !task_is_wanted(t) || !task_serves(t))
         return SERVING_NOT;
-    const Skep__Service *service = store_service(s, t->service_id);
-    const Skep__Revision *r = keeps_former(service) ? store_task_revision(s, t) : NULL;
-    const bool stands_by =
-        r != NULL && way_back_same_version(r->spec, service->spec) == service_is_paused(service);
-
-    return p->unfit || stands_by ? SERVING_UNFIT : SERVING_FIT;
+    return p->unfit || way_back_stands_by(s, store_service(s, t->service_id), t) ? SERVING_UNFIT
+                                                                                 : SERVING_FIT;
 }
 
 /* Derives an endpoint's state from its task. A job's running task has the desired state COMPLETE,
@@ -468,7 +464,7 @@ static void on_service(struct dispatcher *d, const Skep__Service *before,
     index_record_sync(&d->index, r, l.nets, l.count, changed);
     index_record_put(&d->index, r);
     if (before != NULL && after != NULL &&
-        (keeps_former(before) || keeps_former(after) ||
+        (has_standby(before) || has_standby(after) ||
          (after->spec->https != NULL && before->meta->spec_version != after->meta->spec_version)))
         update_endpoints(d, after);
 }

@@ -70,8 +70,10 @@ static void set_status(struct pass *p, state_t state, Skep__Reason reason, const
         status.completed_at = 0;
     }
     if (state == SKEP__UPDATE_STATUS__STATE__COMPLETED ||
-        state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED)
+        state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED) {
         status.completed_at = p->env->wall_ns;
+        status.rejected_version = 0;
+    }
     status.state = state;
     status.message = (char *)message;
     status.reason = reason;
@@ -93,6 +95,17 @@ static void set_status(struct pass *p, state_t state, Skep__Reason reason, const
 }
 
 /* ---- looking at the slots ---- */
+
+/* Tells whether the slot runs only the release that this update corrects. */
+static bool is_rejected(const struct pass *p, const struct slot *s)
+{
+    const Skep__UpdateStatus *status = p->service->update_status;
+    bool is = status != NULL && status->rejected_version != 0;
+
+    for (size_t i = 0; is && i < s->task_count; i++)
+        is = !task_is_wanted(s->tasks[i]) || s->tasks[i]->spec_version >= status->rejected_version;
+    return is;
+}
 
 static void count(struct update *u, const struct progress *g)
 {
@@ -123,7 +136,8 @@ static struct update *survey(struct pass *p, struct slot **slots, size_t n)
     for (size_t i = 0; i < n; i++) {
         u->progress[i] = slot_progress(p, &u->rollout, slots[i]);
         count(u, &u->progress[i]);
-        u->former_count += slots[i]->running && slots[i]->clean == NULL;
+        u->former_count +=
+            slots[i]->running && slots[i]->clean == NULL && !is_rejected(p, slots[i]);
     }
     return u;
 }
@@ -244,13 +258,13 @@ static void replace_slot(struct pass *p, struct slot *s)
 
 enum turn { TURN_OUTDATED_CANARY, TURN_IDLE, TURN_RUNNING, TURN_COUNT };
 
-/* New canaries take the places of former ones. Then come the slots without a running task:
- * replacing them takes nothing away. */
+/* New canaries take the places of former ones. Then come the slots without a running task, or with
+ * a rejected one: replacing them takes nothing away. */
 static enum turn turn_of(const struct pass *p, const struct slot *s)
 {
     if (canary_is_outdated(p, s))
         return TURN_OUTDATED_CANARY;
-    return s->running ? TURN_RUNNING : TURN_IDLE;
+    return s->running && !is_rejected(p, s) ? TURN_RUNNING : TURN_IDLE;
 }
 
 /* Tells whether former replicas must stay until the judge of releases has cleared the service. A

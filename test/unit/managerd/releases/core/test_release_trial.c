@@ -187,7 +187,49 @@ TEST(a_hand_over_that_fails_alike_stays)
     ck_assert_uint_eq(replicas_of("web:2"), 1);
 }
 
-/* The bad replica gets requests again until the correction replaces it. */
+TEST_LOOP(a_correction_sends_no_visitor_to_the_rejected_replicas, 0, 6)
+{
+    const char *spec =
+        (const char *[]){ SITE, SITE FIRST, SITE FIRST " replicated.replicas=8" }[_i % 3];
+
+    open_site(spec);
+    send("web", "bad:3", spec);
+    ends_as(RELEASE(FAILED), "requests");
+    visit(40);
+    if (_i >= 3) {
+        send("web", "slow-20:4", spec);
+        visit(2);
+    }
+    send("web", "slow-10:5", spec);
+    for (int i = 0; i < 200 && service_is_updating(world_service(w, "web")); i++) {
+        ck_assert_uint_eq(failing_percent(), 0);
+        visit(1);
+    }
+    ends_as(RELEASE(PASSED), "");
+    ck_assert_uint_eq(world_service(w, "web")->update_status->rejected_version, 0);
+}
+
+/* A slot without a running task is replaced first, so the rejected replica has the last one. */
+TEST(a_correction_replaces_the_rejected_replica_before_the_former_one)
+{
+    const Skep__Task *last = NULL;
+    struct store_iter it;
+
+    open_site(SITE " task.restart.delay=60000000000");
+    for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, "web")->id, &it);
+         t != NULL; t = store_iter_next(&it))
+        last = task_is_live(t) && t->slot == 2 ? t : last;
+    ck_assert(world_task_end(w, last->id, SKEP__TASK_STATE__TASK_FAILED));
+    world_run_ms(w, 200);
+    send("web", "bad:3", SITE);
+    ends_as(RELEASE(FAILED), "requests");
+    visit(40);
+    ck_assert_uint_eq(serving("bad:3", &(unsigned){ 0 })->slot, 2);
+    send("web", "bad:4", SITE);
+    ends_as(RELEASE(FAILED), "requests");
+    ck_assert_uint_eq(replicas_of("web:2"), 1);
+}
+
 TEST(a_correction_is_not_blamed_for_the_replicas_that_it_replaces)
 {
     const char *worker = SITE " https.routes[0]=b.test:80 task.container.mounts[0].source=/db";
@@ -202,7 +244,7 @@ TEST(a_correction_is_not_blamed_for_the_replicas_that_it_replaces)
     send("worker", "worker:4", worker);
     send("web", "web:4", SITE " depends_on[0].service=worker depends_on[0].condition=HEALTHY");
     visit(3);
-    ck_assert_uint_eq(failing_percent(), 50);
+    ck_assert_uint_eq(failing_percent(), 0);
     ends_as(RELEASE(PASSED), "");
 }
 

@@ -6,6 +6,7 @@
 #include "common/model/service.h"
 #include "common/model/task.h"
 #include "managerd/model/protected.h"
+#include "managerd/model/way_back.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/store/revisions.h"
 #include "managerd/store/secret_versions.h"
@@ -48,7 +49,7 @@ static inline uint64_t failing_percent(void)
          t != NULL; t = store_iter_next(&it)) {
         if (!task_is_live(t) || !task_serves(t))
             continue;
-        const bool aside = cluster_task_stands_by(w->store, t);
+        const bool aside = way_back_stands_by(w->store, store_service(w->store, t->service_id), t);
         const char *image = store_task_revision(w->store, t)->spec->task->container->image;
 
         all[aside]++;

@@ -134,6 +134,20 @@ TEST_LOOP(a_trial_gives_the_requests_to_one_version, 0, 2)
     ck_assert(seen("web3") == UP && !record("web3")->spare);
 }
 
+TEST(a_rejected_task_stands_by_during_a_correction)
+{
+    change(SKEP__KIND__KIND_SERVICE, "web",
+           "spec.task.container.image=bad update_status.state=UPDATING");
+    run("web3", "web", "n2");
+    change(SKEP__KIND__KIND_SERVICE, "web", "spec.task.container.image=good");
+    ck_assert(seen("web2") == UP && seen("web3") == UP);
+    Skep__Service *web = fixture_edit(&r.core.f, SKEP__KIND__KIND_SERVICE, "web");
+
+    web->update_status->rejected_version = store_task(r.core.f.s, "web3")->spec_version;
+    core_rig_update(&r.core, web);
+    ck_assert(seen("web2") == UP && seen("web3") == DRAINING);
+}
+
 TEST_LOOP(the_last_resort_ends, 0, 11)
 {
     change_n2(DOWN, REASON(NODE_DOWN));
