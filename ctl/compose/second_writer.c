@@ -80,5 +80,7 @@ int second_writer_confirm(const struct deployment *d, struct objects former, con
                                      "after a rename, add %s, which stops %s first",
                                      d->plan.stack.name, both, safe_way, compose_name(s->spec)));
     }
+    if (rc == 0 && client_is_dry(c->client))
+        return consent_ask_or_warn(c, harms.items, harms.count, e);
     return rc < 0 ? rc : consent_ask(c, harms.items, harms.count, e);
 }

@@ -66,7 +66,7 @@ void send_tell(const struct seeding *s, const struct stored *it, const char *nod
             : "its containers have",
         it->unsent, edits[0] != '\0' ? "ctl compose up -d" : "up",
         edits[0] != '\0' ? edits : send_options(&c->arena, it),
-        edits[0] != '\0' ? "sends these edits, and leaves the other files alone"
+        edits[0] != '\0' ? "sends only these files, and so removes what containers wrote to them"
                          : "replaces that, and so removes what containers wrote there");
     if (it->could_travel)
         (void)fprintf(c->err,

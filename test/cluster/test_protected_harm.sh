@@ -74,6 +74,7 @@ rename redis queue
 refuses "a second writer needs a yes" "queue and the former service redis both write to chat_jobs.*add --remove-orphans" compose up -d
 refuses "also for a command" "chat is protected: .*both write" compose run -T --rm queue
 refuses "and in a stack" "both write to talk_jobs.*add --prune" deploy
+says "whose dry run warns of it" "Warning: .*both write to talk_jobs" deploy --dry-run
 refuses "a terminal is asked about it" "Do this in cluster" answer n "compose up -d"
 prints_nothing "none has started it" ctl service ls -q --filter name=chat_queue --filter name=talk_queue
 check "the manual's way needs one yes" answer y "$(commands docs/how-to/rename.md 'A service' 1 | cut -d' ' -f2-) --wait-timeout 100"

@@ -170,7 +170,7 @@ static int stack_deploy(struct ctl *c)
     }
     if (rc == 0 && !client_is_dry(c->client))
         rc = deployment_rehearse(&d, make, "never", &e);
-    if (rc == 0 && !client_is_dry(c->client) && !flags_bool(c->flags, "prune"))
+    if (rc == 0 && !flags_bool(c->flags, "prune"))
         rc = second_writer_confirm(&d, former_services(&d), "--prune", &e);
     if (rc == 0) {
         stack_mirrors_announce(&d);
