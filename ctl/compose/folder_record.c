@@ -9,6 +9,7 @@
 #include "common/model/folder_volume.h"
 #include "ctl/compose/bind_paths.h"
 #include "ctl/compose/deployed.h"
+#include "ctl/compose/host_ties.h"
 #include "ctl/compose/volumes.h"
 
 enum { TIES_MAX = 500 }; /* a script may mount a new path at each deployment */
@@ -215,7 +216,10 @@ static void parse(struct folder_record *r)
         const json_t *o = json_array_get(all, i);
         const char *path = arena_strdup(a, json_member_text(o, "Path"));
 
-        if (path[0] == '/')
+        if (json_object_get(o, "Service") != NULL)
+            kv_set(a, &r->n_gateways, &r->gateways, arena_strdup(a, json_member_text(o, "Service")),
+                   arena_strdup(a, json_member_text(o, "NodeID")));
+        else if (path[0] == '/')
             add_tie(r, (struct folder_tie){
                            .path = path,
                            .node_id = arena_strdup(a, json_member_text(o, "NodeID")),
@@ -241,6 +245,11 @@ static char *format(const struct folder_record *r)
     }
     for (const struct folder_sent *s = r->sent; s != NULL; s = s->next)
         (void)json_array_insert_new(all, 0, format_sent(s));
+    for (size_t i = r->n_gateways; i-- > 0;) {
+        if (r->gateways[i]->value[0] != '\0')
+            (void)json_array_append_new(all, json_pack("{ss,ss}", "Service", r->gateways[i]->key,
+                                                       "NodeID", r->gateways[i]->value));
+    }
     CLEANUP_FREE char *text = json_dumps(all, JSON_COMPACT);
 
     json_decref(all);
@@ -325,6 +334,8 @@ int folder_record_leave(struct ctl *c, const char *stack, const struct objects *
         const struct strings paths = tied_paths(a, spec);
 
         folder_record_keep_ties(&r, spec, NULL);
+        kv_set(a, &r.n_gateways, &r.gateways, spec->annotations->name,
+               paths.count == 0 ? host_ties_shared_gateway(spec) : "");
         for (size_t k = 0; k < paths.count; k++)
             tell_once(c, &told,
                       arena_printf(a, "%s on %s", paths.items[k],

@@ -32,6 +32,10 @@ struct folder_record {
     const char *stored_text; /* NULL: the cluster has no record */
     struct folder_tie *ties; /* the newest first */
     struct folder_sent *sent;
+    /* From a service's name to the id of the node on which its replicas have shared host-gateway.
+     */
+    Skep__KeyValue **gateways;
+    size_t n_gateways;
 };
 
 char *folder_record_name(struct arena *a, const char *stack);

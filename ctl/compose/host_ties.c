@@ -77,6 +77,23 @@ static const Skep__Node *tied_node(const struct tier *t, const Skep__ServiceSpec
     return id != NULL ? objects_node(t->cluster->nodes, id) : NULL;
 }
 
+const char *host_ties_shared_gateway(const Skep__ServiceSpec *spec)
+{
+    const char *id = compose_label(spec, BINDS_LABEL_NODE);
+
+    return id != NULL && uses_gateway(spec) && service_has_several_replicas(spec) ? id : "";
+}
+
+/* Returns the node that the replicas shared until `down`, if it still takes tasks. */
+static const Skep__Node *former_node(const struct tier *t, const Skep__ServiceSpec *spec)
+{
+    const struct folder_record *r = &t->cluster->storage->record;
+    const char *id = kv_get(r->n_gateways, r->gateways, spec->annotations->name);
+    const Skep__Node *n = id != NULL ? objects_node(t->cluster->nodes, id) : NULL;
+
+    return node_takes_tasks(n) ? n : NULL;
+}
+
 /* Nothing has claimed an external volume before its first use. */
 static const Skep__Node *node_of_data(const struct tier *t, const Skep__ServiceSpec *spec)
 {
@@ -138,7 +155,9 @@ static const Skep__Node *choose_host(const struct tier *t, const Skep__ServiceSp
     /* The volumes of a service follow it to a node that the user has chosen. */
     if (node_takes_tasks(cluster->asked) && (data == NULL || !cluster->one_off))
         return cluster->asked;
-    return data != NULL && !node_is_drained(data) ? data : project_host(t);
+    if (data != NULL && !node_is_drained(data))
+        return data;
+    return former_node(t, spec) != NULL ? former_node(t, spec) : project_host(t);
 }
 
 /* ---- all ---- */
@@ -161,8 +180,9 @@ static void place_service(const struct tier *t, Skep__ServiceSpec *spec)
     const char *name = compose_name(spec);
     const char *what = uses_host_network(spec) ? "the host's network" : "host-gateway";
     /* Replicas that are on one host already may depend on a server there. */
-    bool stay_together = !uses_host_network(spec) && (t->cluster->taken_over != NULL ||
-                                                      (was != NULL && tied_node(t, was) != NULL));
+    bool stay_together = !uses_host_network(spec) &&
+                         (t->cluster->taken_over != NULL ||
+                          (was != NULL ? tied_node(t, was) : former_node(t, spec)) != NULL);
 
     if (is_placed_by_file(t, spec))
         return;

@@ -21,6 +21,16 @@ eventually 10 "only m1 has a server" listens_on m1 7403
 says "up names a constraint for replicas with host-gateway" 'constraint node.hostname==NAME' compose up -d
 same "and spreads them" "m1 w1" "$(node_of web)"
 check "down" compose down
+check "one replica is tied to the server's host" compose up -d --scale web=1
+check "and so is a second" compose up -d
+check "down" compose down
+check "up" compose up -d
+same "both return there" m1 "$(node_of web)"
+check "down" compose down
+gateway 'placement: {max_replicas_per_node: 1}'
+check "a limit per node" compose up -d
+same "spreads them again" "m1 w1" "$(node_of web)"
+check "down" compose down
 gateway 'placement: {constraints: [node.hostname==m1]}'
 check "with the constraint" compose up -d
 same "they stay with the server" m1 "$(node_of web)"
