@@ -169,33 +169,45 @@ bool way_back_is_closed(const struct store *s, const Skep__Service *service)
             way_back_written_path(s, service, service->previous_spec, since) != NULL);
 }
 
-bool way_back_stands_by(const struct store *s, const Skep__Service *service, const Skep__Task *t)
+static bool has_version(const struct store *s, const Skep__Task *t, const Skep__ServiceSpec *spec)
 {
-    const Skep__UpdateStatus *u = service != NULL ? service->update_status : NULL;
-    const Skep__Revision *r = u != NULL && (u->awaits_verdict || u->rejected_version != 0)
-                                  ? store_task_revision(s, t)
+    const Skep__Revision *r = store_task_revision(s, t);
+
+    return r != NULL && way_back_same_version(r->spec, spec);
+}
+
+bool way_back_is_rejected(const struct store *s, const Skep__Service *service, const Skep__Task *t)
+{
+    const Skep__UpdateStatus *u = service->update_status;
+    const Skep__Revision *r = u != NULL && u->rejected_version != 0
+                                  ? store_revision(s, service->id, u->rejected_version)
                                   : NULL;
 
-    if (r == NULL)
+    return r != NULL && has_version(s, t, r->spec) && !has_version(s, t, service->spec);
+}
+
+bool way_back_stands_by(const struct store *s, const Skep__Service *service, const Skep__Task *t)
+{
+    if (service == NULL || service->update_status == NULL)
         return false;
-    if (way_back_same_version(r->spec, service->spec))
-        return u->awaits_verdict && service_is_paused(service);
-    return (u->awaits_verdict && !service_is_paused(service)) ||
-           (u->rejected_version != 0 && t->spec_version >= u->rejected_version);
+    return way_back_is_rejected(s, service, t) ||
+           (service->update_status->awaits_verdict &&
+            has_version(s, t, service->spec) == service_is_paused(service));
 }
 
 uint64_t way_back_rejected_version(const struct store *s, const Skep__Service *service)
 {
     uint64_t version = 0;
+    bool others_serve = false;
     struct store_iter it;
 
-    if (release_has_trial(service))
-        return 0;
-    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
-         t = store_iter_next(&it)) {
-        if (task_is_wanted(t) && way_back_stands_by(s, service, t) &&
-            (version == 0 || t->spec_version < version))
-            version = t->spec_version;
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it);
+         t != NULL && !release_has_trial(service); t = store_iter_next(&it)) {
+        if (task_is_wanted(t) && way_back_stands_by(s, service, t))
+            version = MAX(version, t->spec_version);
+        else
+            others_serve |= task_is_wanted(t) && task_serves(t);
     }
-    return version;
+    /* Otherwise the first replica of the correction would get all requests. */
+    return others_serve ? version : 0;
 }

@@ -21,6 +21,8 @@ const char *way_back_written_path(const struct store *s, const Skep__Service *se
 bool way_back_may_have_started(const Skep__Task *t);
 /* Tells whether the service is protected, and its previous spec is ruled out for either reason. */
 bool way_back_is_closed(const struct store *s, const Skep__Service *service);
+/* Tells whether the task has the failed release that the service's update corrects. */
+bool way_back_is_rejected(const struct store *s, const Skep__Service *service, const Skep__Task *t);
 /* Tells whether the task gets requests only as a last resort: a former one from a release's trial
  * on, and a new one from the release's failure until a correction has replaced it. */
 bool way_back_stands_by(const struct store *s, const Skep__Service *service, const Skep__Task *t);

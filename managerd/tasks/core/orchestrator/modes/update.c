@@ -96,15 +96,14 @@ static void set_status(struct pass *p, state_t state, Skep__Reason reason, const
 
 /* ---- looking at the slots ---- */
 
-/* Tells whether the slot runs only the release that this update corrects. */
 static bool is_rejected(const struct pass *p, const struct slot *s)
 {
-    const Skep__UpdateStatus *status = p->service->update_status;
-    bool is = status != NULL && status->rejected_version != 0;
-
-    for (size_t i = 0; is && i < s->task_count; i++)
-        is = !task_is_wanted(s->tasks[i]) || s->tasks[i]->spec_version >= status->rejected_version;
-    return is;
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (task_is_wanted(s->tasks[i]) &&
+            way_back_is_rejected(p->env->store, p->service, s->tasks[i]))
+            return true;
+    }
+    return false;
 }
 
 static void count(struct update *u, const struct progress *g)
@@ -256,7 +255,7 @@ static void replace_slot(struct pass *p, struct slot *s)
     new_task(p, s, &plan);
 }
 
-enum turn { TURN_OUTDATED_CANARY, TURN_IDLE, TURN_RUNNING, TURN_COUNT };
+enum turn { TURN_OUTDATED_CANARY, TURN_IDLE, TURN_REJECTED, TURN_RUNNING, TURN_COUNT };
 
 /* New canaries take the places of former ones. Then come the slots without a running task, or with
  * a rejected one: replacing them takes nothing away. */
@@ -264,7 +263,9 @@ static enum turn turn_of(const struct pass *p, const struct slot *s)
 {
     if (canary_is_outdated(p, s))
         return TURN_OUTDATED_CANARY;
-    return s->running && !is_rejected(p, s) ? TURN_RUNNING : TURN_IDLE;
+    if (!s->running)
+        return TURN_IDLE;
+    return is_rejected(p, s) ? TURN_REJECTED : TURN_RUNNING;
 }
 
 /* Tells whether former replicas must stay until the judge of releases has cleared the service. A

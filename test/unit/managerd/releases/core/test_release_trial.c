@@ -230,6 +230,22 @@ TEST(a_correction_replaces_the_rejected_replica_before_the_former_one)
     ck_assert_uint_eq(replicas_of("web:2"), 1);
 }
 
+TEST(without_a_former_replica_the_rejected_ones_share_the_requests)
+{
+    const char *spec = SITE " task.restart.delay=60000000000";
+
+    open_site(spec);
+    send("web", "bad:3", spec);
+    ends_as(RELEASE(FAILED), "requests");
+    visit(40);
+    ck_assert(
+        world_task_end(w, serving("web:2", &(unsigned){ 0 })->id, SKEP__TASK_STATE__TASK_FAILED));
+    world_run_ms(w, 50);
+    ck_assert_uint_eq(replicas_of("web:2"), 0);
+    send("web", "web:4", spec);
+    ck_assert_uint_eq(world_service(w, "web")->update_status->rejected_version, 0);
+}
+
 TEST(a_correction_is_not_blamed_for_the_replicas_that_it_replaces)
 {
     const char *worker = SITE " https.routes[0]=b.test:80 task.container.mounts[0].source=/db";
