@@ -179,8 +179,9 @@ Skep__Problem *problem_calls_no_leader(struct calls *calls, struct arena *a)
 
     /* This manager's full disk may be the cause. */
     for (size_t i = 1; i < own.list->n_open; i++)
-        p->detail = arena_printf(a, "%s The node %s %s.", p->detail, own.list->open[i]->name,
-                                 own.list->open[i]->summary);
+        p->explanation = p->detail =
+            arena_printf(a, "%s The node %s %s.", p->detail, own.list->open[i]->name,
+                         own.list->open[i]->summary);
     problems_deinit(&own);
     return p;
 }

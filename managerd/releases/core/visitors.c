@@ -230,16 +230,15 @@ struct recent_count release_requests_after(const struct release_look *l)
 bool release_sum_up(const struct release_look *l)
 {
     Skep__Release *r = l->release;
-    struct recent_count all = { 0 };
-    uint64_t judged = 0;
+    uint64_t judged = 0, failed = 0, earlier = 0;
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         const struct recent_count whole = recent_since(v->recent, l->watch->began_ms);
         const struct recent_count late =
             recent_since(v->recent, MAX(l->watch->counted_ms, l->watch->step_ms));
 
-        all.requests += whole.requests;
-        all.failed += whole.failed;
+        earlier += whole.failed - MIN(late.failed, whole.failed);
+        failed += late.failed;
         judged += late.requests;
         if (!recent_exceeds(late, UNKNOWN_PPM))
             continue;
@@ -258,7 +257,10 @@ bool release_sum_up(const struct release_look *l)
             ? arena_printf(l->arena,
                            "it takes %d requests to its HTTPS routes, and there were %" PRIu64,
                            REQUESTS_MIN, judged)
-            : arena_printf(l->arena, "%" PRIu64 " of the last %" PRIu64 " requests failed",
-                           all.failed, all.requests);
+            : arena_printf(l->arena, "%" PRIu64 " of the last %" PRIu64 " requests failed", failed,
+                           judged);
+    if (r->state == RELEASE(PASSED) && earlier > 0)
+        r->reason = arena_printf(l->arena, "%s, after %" PRIu64 " failures during the update",
+                                 r->reason, earlier);
     return true;
 }

@@ -45,8 +45,11 @@ static const char *line_of(struct arena *a, const Skep__Problem *p)
     if (p->ended_at != 0)
         return arena_printf(a, "ended: %s %s %s (%s to %s).", p->kind, p->name, p->summary,
                             time_of(a, p->started_at), time_of(a, p->ended_at));
-    return arena_printf(a, "%s: %s %s %s. %s", severity_of(p), p->kind, p->name, p->summary,
-                        p->detail);
+    const char *cause = p->command[0] != '\0' ? p->explanation : p->detail;
+
+    return arena_printf(a, "%s: %s %s %s.%s%s%s%s", severity_of(p), p->kind, p->name, p->summary,
+                        cause[0] != '\0' ? "\n  " : "", cause, p->command[0] != '\0' ? "\n  " : "",
+                        p->command);
 }
 
 static const char *text_of(struct arena *a, const struct letter *l, size_t bytes_max)
@@ -123,10 +126,11 @@ static json_t *webhook_of(struct arena *a, const struct letter *l)
 
     for (size_t i = 0; i < l->news.count; i++) {
         const Skep__Problem *p = l->news.problems[i];
-        json_t *row = json_pack("{ss ss ss ss ss ss ss ss ss}", "Code", p->code, "Severity",
+        json_t *row = json_pack("{ss ss ss ss ss ss ss ss ss ss ss}", "Code", p->code, "Severity",
                                 severity_of(p), "Kind", p->kind, "ID", p->id, "Name", p->name,
                                 "Summary", p->summary, "Detail", p->detail, "StartedAt",
-                                time_of(a, p->started_at), "EndedAt", time_of(a, p->ended_at));
+                                time_of(a, p->started_at), "EndedAt", time_of(a, p->ended_at),
+                                "Explanation", p->explanation, "Command", p->command);
 
         (void)json_array_append_new(problems, row);
     }

@@ -40,25 +40,28 @@ struct outbox_entry {
     unsigned returns;        /* each doubles the time for which it must stay away */
 };
 
-/* The details of services, logins and volumes' backups quote the output of programs, which may
- * contain secrets. */
+/* The causes of services, logins and volumes' backups quote the output of programs, which may
+ * contain secrets. That of failing requests has only counts and names. */
 static Skep__Problem *public_copy(const Skep__Problem *p)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
     Skep__Problem copy = *p;
+    const char *instead = NULL;
 
-    copy.explanation = copy.command = (char *)"";
     copy.remedy = NULL;
     copy.name = utf8_clean_head(&arena, p->name, NAME_BYTES_MAX);
     copy.summary = utf8_clean_head(&arena, p->summary, NAME_BYTES_MAX);
     if (strcmp(p->kind, "service") == 0)
-        copy.detail = arena_printf(&arena, "See 'ctl why %s'.", copy.name);
+        instead = arena_printf(&arena, "See 'ctl why %s'.", copy.name);
     else if (strcmp(p->kind, "registry") == 0)
-        copy.detail = arena_strdup(&arena, "See 'ctl registry ls'.");
+        instead = "See 'ctl registry ls'.";
     else if (strcmp(p->code, "volume-backup-old") == 0)
-        copy.detail = arena_strdup(&arena, "See 'ctl status'.");
-    else
-        copy.detail = utf8_clean_head(&arena, p->detail, DETAIL_BYTES_MAX);
+        instead = "See 'ctl status'.";
+    const bool quotes = instead != NULL && strcmp(p->code, "requests-failing") != 0;
+
+    copy.detail = utf8_clean_head(&arena, instead != NULL ? instead : p->detail, DETAIL_BYTES_MAX);
+    copy.explanation = utf8_clean_head(&arena, quotes ? "" : p->explanation, DETAIL_BYTES_MAX);
+    copy.command = utf8_clean_head(&arena, p->command, DETAIL_BYTES_MAX);
     return (Skep__Problem *)message_clone(&copy.base);
 }
 
@@ -349,6 +352,8 @@ Skep__Receiver *outbox_record(const struct outbox *o, const Skep__Receiver *stor
 
         n->problem = arena_dup(a, e->problem, sizeof(*e->problem));
         n->problem->cause = level >= LEVEL_8 ? e->problem->cause : (char *)"";
+        n->problem->explanation = n->problem->command =
+            (char *)""; /* the next leader sends the detail */
         n->announced = e->stage == ANNOUNCED;
         r->notices[r->n_notices++] = n;
     }

@@ -10,6 +10,8 @@
 #include "managerd/requests/core/harm.h"
 #include "managerd/store/levels.h"
 
+enum { OFFER_COST_MAX = 4 * PROBLEMS_OPEN_MAX }; /* of one check */
+
 #define ROW(name, request, answer, flags, who, where, roles, limit, action, handler)               \
     [SKEP__METHOD__METHOD_##name] = { SKEP__METHOD__METHOD_##name, request, CONTROL_OF_##handler },
 static const struct control_method methods[] = { ALL_METHODS(ROW) };
@@ -36,8 +38,7 @@ void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...)
 }
 
 /* What needs a yes is a decision, and no routine cure. */
-static bool would_change(const struct scan *s, control_change_fn *change,
-                         const ProtobufCMessage *request)
+static bool would_change(struct scan *s, control_change_fn *change, const ProtobufCMessage *request)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     struct core_env core = s->facts->env != NULL ? *s->facts->env : (struct core_env){ 0 };
@@ -55,6 +56,7 @@ static bool would_change(const struct scan *s, control_change_fn *change,
                    store_tx_fit(tx, level_of_cluster(s->store), &e) == 0 &&
                    store_tx_action_count(tx) > 0;
 
+    s->offer_cost += 1 + store_tx_action_count(tx);
     store_tx_free(tx);
     return changes;
 }
@@ -65,7 +67,7 @@ bool scan_offer(struct scan *s, Skep__Problem *p, Skep__Method method,
     char command[PROBLEM_TEXT_BYTES_MAX];
 
     ASSERT(methods[method].change != NULL && methods[method].request == request->descriptor);
-    if (p->remedy != NULL || s->offers++ >= PROBLEMS_OPEN_MAX ||
+    if (p->remedy != NULL || s->offer_cost >= OFFER_COST_MAX ||
         !would_change(s, methods[method].change, request))
         return false;
     p->remedy = MESSAGE_NEW(s->arena, remedy);

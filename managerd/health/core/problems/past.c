@@ -8,6 +8,7 @@
 #include "managerd/access/core/access.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/health/core/timeline/timeline.h"
+#include "managerd/https/core/traffic/watch.h"
 
 #define TYPE SKEP__TIMELINE_ENTRY__TYPE__PROBLEM
 
@@ -29,6 +30,9 @@ static bool is_ordinary_wait(const struct scan *s, const Skep__Problem *p, const
                s->now_ns - object_meta(subject)->created_at < HOUR_NS;
     if (s->now_ns - p->started_at >= START_MAX_NS)
         return false;
+    if (code == PROBLEM_REQUESTS_FAILING) /* the failed requests have an entry of their own */
+        return p->severity != SKEP__PROBLEM__SEVERITY__CRITICAL &&
+               s->now_ns - p->started_at < WATCH_SAMPLE_MS * TEXT_NS_PER_MS;
     if (code == PROBLEM_NODE_DISCONNECTED) /* it joins */
         return node_has_state(subject, SKEP__NODE_STATE__NODE_UNKNOWN) ||
                (node_lacks_engine(subject) &&

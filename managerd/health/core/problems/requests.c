@@ -1,27 +1,32 @@
-/* Finds the services whose requests fail, and what may be the cause. The proxies see only the
- * service in front, so all that is said of the others is a clue, and is worded as one. */
+/* Finds the services whose requests fail, and what is wrong behind them. The proxies see only the
+ * service in front, so a fault of another one is a clue, and is worded as one. */
+#include <inttypes.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/model/commit.h"
 #include "common/model/compose_rules.h"
 #include "common/model/host_check.h"
-#include "managerd/health/core/problems/latest_change.h"
+#include "common/model/release.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/https/core/traffic/findings.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
 #include "managerd/store/revisions.h"
 
-enum { SERVICES_MAX = 12, CLUES_MAX = 3, KILL_CLUE_MS = 60 * 1000 };
+enum { SERVICES_MAX = 12, KILL_CLUE_MS = 60 * 1000 };
 #define CHANGE_RECENT_NS (5 * MINUTE_NS)
 
 struct search {
     struct scan *s;
-    int64_t began_ns;
     const Skep__Service *services[SERVICES_MAX]; /* the subject, and then the nearest first */
-    size_t count, clue_count;
-    const char *clues;
-    const ProtobufCMessage *blamed; /* the service or node of the first clue */
-    bool only_faults;               /* there are clues, and none is an update */
+    size_t count;
+};
+
+struct clue {
+    const ProtobufCMessage *object; /* a service or a node; NULL: there is no clue */
+    const char *fact;
+    const Skep__Problem *problem; /* NULL unless the fact is its summary */
 };
 
 /* Returns a problem of the service that makes requests fail, or NULL. */
@@ -74,31 +79,16 @@ static void add_behind(struct search *c, const Skep__Service *from)
     }
 }
 
-/* The command takes the object's name as its last word. */
-static void add_clue(struct search *c, const ProtobufCMessage *o, const char *fact,
-                     const char *command)
+static struct clue clue_in(const struct scan *s, const Skep__Service *service)
 {
-    const char *clue = arena_printf(c->s->arena, "Possible cause: %s %s 'ctl %s %s'. ",
-                                    object_name(o), fact, command, object_name(o));
-
-    if (strstr(c->clues, clue) != NULL || c->clue_count == CLUES_MAX)
-        return;
-    if (c->clue_count++ == 0)
-        c->blamed = o;
-    c->clues = arena_printf(c->s->arena, "%s%s", c->clues, clue);
-}
-
-static void look_for_faults(struct search *c, const Skep__Service *service)
-{
-    const struct scan *s = c->s;
     const struct core_env *env = s->facts->env;
     const Skep__Problem *p = fault_of(s, service->id);
     struct store_iter it = { 0 };
 
     if (p != NULL)
-        add_clue(c, &service->base, arena_printf(s->arena, "%s; see", p->summary), "why");
-    else if (service->run_state == SKEP__RUN_STATE__RUN_STOPPED)
-        add_clue(c, &service->base, "is stopped; to start it, run", "service start");
+        return (struct clue){ &service->base, p->summary, p };
+    if (service->run_state == SKEP__RUN_STATE__RUN_STOPPED)
+        return (struct clue){ .object = &service->base, .fact = "is stopped" };
     for (const Skep__Task *t = store_service_tasks(s->store, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         const Skep__Node *n = task_is_live(t) ? store_node(s->store, t->node_id) : NULL;
@@ -109,73 +99,108 @@ static void look_for_faults(struct search *c, const Skep__Service *service)
 
         if (n != NULL && n->fitness != NULL && check_stops_tasks(n->fitness->fault) &&
             !n->fitness->recovering)
-            add_clue(c, &n->base, "is a host of these tasks and has a fault; see",
-                     "node inspect --pretty");
+            return (struct clue){ .object = &n->base, .fact = "is a host with a fault" };
         for (size_t i = 0; h != NULL && i < h->n_memory_kills; i++) {
             if (h->memory_kills[i]->age_ms < KILL_CLUE_MS &&
                 strcmp(h->memory_kills[i]->task_id, t->id) == 0)
-                add_clue(c, &service->base,
-                         "had a process killed for lack of memory; if its limit is too low, run",
-                         "service update --limit-memory SIZE");
+                return (struct clue){ .object = &service->base,
+                                      .fact = "had a process killed for lack of memory" };
         }
     }
+    return (struct clue){ 0 };
 }
 
-static void look_for_change(struct search *c, const Skep__Service *service)
-{
-    const Skep__UpdateStatus *u = service->update_status;
-
-    /* A second rollback would bring back what the first has removed. */
-    if (u == NULL || u->state >= SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED ||
-        service->previous_spec == NULL || !service_update_brought_spec(c->s->store, service))
-        return;
-    if (u->started_at > c->began_ns ||
-        (u->state != SKEP__UPDATE_STATUS__STATE__UPDATING &&
-         c->began_ns - MAX(u->started_at, u->completed_at) >= CHANGE_RECENT_NS))
-        return;
-    c->only_faults = false;
-    if (revisions_stack_name(service->spec) != NULL) /* a stack goes back as a whole */
-        add_clue(c, &service->base, "was updated shortly before; see", "service diff");
-    else
-        add_clue(c, &service->base, "was updated shortly before; to undo that, run",
-                 "service rollback");
-}
-
-/* Returns whole sentences, or "", and lists the suspects. */
-static const char *find_cause(struct search *c)
+/* Also lists the suspects. A fault spreads to the front, so the farthest counts. */
+static struct clue find_clue(struct search *c)
 {
     struct scan *s = c->s;
-    const char *names = "";
+    struct clue clue = { 0 };
 
     for (size_t i = 0; i < c->count && s->list.n_suspects < PROBLEMS_OPEN_MAX; i++)
         add_behind(c, c->services[i]);
-    /* A fault spreads to the front, so the farthest comes first. */
-    for (size_t i = c->count; i-- > 0;)
-        look_for_faults(c, c->services[i]);
-    /* An update may be a coincidence, so only a fault makes a suspect likely. */
-    const ProtobufCMessage *faulty = c->blamed;
-
-    const bool is_cut = faulty != NULL && faulty->descriptor == &skep__node__descriptor &&
-                        ((const Skep__Node *)faulty)->fitness->fault == HOST_CHECK(PATH);
-
-    c->only_faults = faulty != NULL;
-    for (size_t i = 1; i <= c->count && !is_cut; i++) /* no rollback mends a path */
-        look_for_change(c, c->services[i % c->count]);
+    for (size_t i = c->count; i-- > 0 && clue.object == NULL;)
+        clue = clue_in(s, c->services[i]);
     for (size_t i = 1; i < c->count; i++) {
         Skep__Suspect *m = MESSAGE_NEW(s->arena, suspect);
 
         m->service_id = c->services[i]->id;
         m->front_id = c->services[0]->id;
-        m->likely = faulty == &c->services[i]->base;
+        m->likely = clue.object == &c->services[i]->base;
         LIST_ADD(s->arena, s->list.n_suspects, s->list.suspects, m);
-        names = arena_printf(s->arena, "%s%s%s", names, i > 1 ? ", " : "",
-                             object_name(&c->services[i]->base));
     }
-    if (c->count == 1)
-        return c->clues;
-    return arena_printf(s->arena, "%s%s in %s or a service behind it, such as %s. ", c->clues,
-                        c->blamed != NULL ? "Otherwise, look" : "The cause is not known; it may be",
-                        s->name, names);
+    return clue;
+}
+
+static void explain(struct scan *s, Skep__Problem *p, const char *sentence)
+{
+    p->explanation = arena_printf(s->arena, "%s %s.", p->explanation, sentence);
+    scan_detail(s, p, "%s.", sentence);
+}
+
+static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
+{
+    const char *name = object_name(clue.object);
+
+    explain(s, p, arena_printf(s->arena, "Possible cause: %s %s", name, clue.fact));
+    if (clue.problem != NULL)
+        p->remedy = clue.problem->remedy;
+    if (p->remedy != NULL) {
+        p->command = clue.problem->command;
+        scan_detail(s, p, "Run '%s'", p->command);
+    }
+    scan_refer(s, p, "ctl %s %s",
+               clue.object->descriptor == &skep__node__descriptor ? "node inspect --pretty" : "why",
+               name);
+}
+
+/* Names the latest change if the failures began soon after it, unless traffic has cleared it. */
+static void tell_of_change(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+                           int64_t began_ns)
+{
+    const char *stack = revisions_stack_name(service->spec);
+    const Skep__Project *project = protected_service(s->store, service->spec);
+    const Skep__Release *r = project != NULL ? project->release : NULL;
+    const Skep__History *h = stack != NULL ? revisions_assemble(s->store, stack, s->arena)
+                                           : revisions_of_service(s->store, service->id);
+    size_t i = h != NULL ? h->n_entries - 1 : 0;
+
+    while (i > 0 && (h->entries[i]->scaling || h->entries[i]->created_at > began_ns))
+        i--;
+    const Skep__HistoryEntry *e = i > 0 ? h->entries[i] : NULL;
+
+    if (e == NULL || began_ns - e->created_at >= CHANGE_RECENT_NS ||
+        (r != NULL && r->state == RELEASE(PASSED) && r->number >= e->number))
+        return;
+    explain(s, p,
+            arena_printf(s->arena, "The failures began soon after revision %" PRIu64, e->number));
+    if (e->author[0] != '\0')
+        scan_detail(s, p, "That was made by %.64s%s%s", e->author,
+                    e->commit[0] != '\0' ? ", from commit " : "",
+                    commit_short(s->arena, e->commit));
+    scan_refer(s, p, "ctl %s history %s", stack != NULL ? "stack" : "service",
+               stack != NULL ? stack : s->name);
+}
+
+static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+                          const Skep__RouteTraffic *r)
+{
+    struct search c = { .s = s, .services = { service }, .count = 1 };
+    const struct clue clue = r->passed_on ? find_clue(&c) : clue_in(s, service);
+    struct few behind = { 0 };
+
+    if (clue.object != NULL) {
+        follow_clue(s, p, clue);
+        return;
+    }
+    if (!r->passed_on)
+        return;
+    explain(s, p, "The cause is not known");
+    for (size_t i = 1; i < c.count; i++)
+        few_add(&behind, object_name(&c.services[i]->base));
+    if (behind.count > 0)
+        scan_detail(s, p, "It may be in %s or behind it, in %s", s->name,
+                    few_text(s->arena, &behind));
+    tell_of_change(s, p, service, s->now_ns - (int64_t)r->failing_ms * TEXT_NS_PER_MS);
 }
 
 void find_in_requests(struct scan *s, const void *object)
@@ -191,32 +216,22 @@ void find_in_requests(struct scan *s, const void *object)
         return;
     const Skep__RouteTrafficResponse list = traffic_findings(s->arena, &facts, object, false);
 
-    if (list.n_routes == 0 || list.routes[0]->state != TRAFFIC_STATE(FAILING))
+    if (list.n_routes == 0 || list.routes[0]->state == TRAFFIC_STATE(FINE))
         return;
     const Skep__RouteTraffic *r = list.routes[0];
-    bool alone = r->hosts[0] != '\0';
-    struct search c = { .s = s,
-                        .services = { object },
-                        .count = 1,
-                        .clues = "",
-                        .began_ns = s->now_ns - (int64_t)r->failing_ms * TEXT_NS_PER_MS };
-    const char *cause = r->passed_on && !alone ? find_cause(&c) : "";
-    const char *change = alone ? ""
-                               : latest_change(s, revisions_stack_name(c.services[0]->spec),
-                                               !c.only_faults, c.began_ns);
-    const char *summary =
-        arena_printf(s->arena, "fails %s requests to %s%s%s", r->mostly ? "most" : "some", r->route,
-                     alone ? " through " : "", r->hosts);
-
-    if (c.blamed != NULL && c.blamed != object)
-        summary =
-            arena_printf(s->arena, "%s, perhaps because of %s", summary, object_name(c.blamed));
-    Skep__Problem *p =
-        scan_report(s, PROBLEM_REQUESTS_FAILING, summary,
-                    "%s: %s. %s%s'ctl route logs %s' shows %s; %s", r->summary, r->causes[0],
-                    change, cause, r->route, cause[0] != '\0' ? "the requests" : "them",
-                    c.count > 1 ? "see 'ctl service logs' for each of these services" : r->advice);
+    const bool alone = r->hosts[0] != '\0', few = r->state == TRAFFIC_STATE(SUSPECT);
+    const char *share = r->mostly ? "most" : "some";
+    Skep__Problem *p = scan_report(
+        s, PROBLEM_REQUESTS_FAILING,
+        arena_printf(s->arena, "fails %s requests to %s%s%s", few ? "the latest" : share, r->route,
+                     alone ? " through " : "", r->hosts),
+        "%s%s%s", r->summary, r->passed_on ? "" : ": ", r->passed_on ? "" : r->causes[0]);
 
     if (alone)
+        scan_refer(s, p, "ctl network check");
+    else
+        tell_of_tasks(s, p, object, r);
+    scan_refer(s, p, "ctl why %s", s->name);
+    if (alone || few)
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING;
 }

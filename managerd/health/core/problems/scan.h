@@ -40,7 +40,7 @@ struct scan {
     int64_t now_ns;
     const char *id, *name; /* the subject of the next reports */
     struct map findings;
-    size_t offers; /* bounds the work of one check */
+    size_t offer_cost; /* the requests tried, and their actions */
     Skep__ProblemListResponse list;
 };
 
@@ -104,6 +104,8 @@ void past_record(struct scan *s, const Skep__Problem *p);
 /* Ends the entries whose problems are gone, and fills list.recent. */
 void past_conclude(struct scan *s);
 
+/* Offers the return from the subject's paused update, if that helps. */
+void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service);
 /* Says that mirrors may be frozen, which a manager without a leader cannot know. */
 void find_leaderless_mirrors(struct scan *s);
 /* Makes the next check judge every service. */

@@ -62,8 +62,11 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
         text = arena_printf(s->arena, "%s: %s", text, task_error(t));
     if (t != NULL && t->node_id[0] != '\0')
         text = arena_printf(s->arena, "%s (on %s)", text, scan_node_name(s, t->node_id));
-    Skep__Problem *p = scan_report(s, code, summary, "%s. See 'ctl why %s'", text, s->name);
+    Skep__Problem *p = scan_report(s, code, summary, "%s", text);
 
+    if (code == PROBLEM_UPDATE_FAILED)
+        offer_rollback(s, p, store_service(s->store, s->id));
+    scan_refer(s, p, "ctl why %s", s->name);
     p->started_at = cause->since_ns;
     return p;
 }
@@ -95,13 +98,13 @@ static Skep__Problem *report_unheard(struct scan *s, const struct verdict *v)
     if (v->running >= v->replicas_desired || count < v->replicas_desired)
         return NULL;
     Skep__Problem *p =
-        report(s, PROBLEM_REPLICAS_MISSING,
-               arena_printf(s->arena, "may still run on %s, whose agent is silent",
-                            scan_node_name(s, node_id)),
-               &(struct cause){ .text = "Skep can neither check nor restart it there. Run "
-                                        "'systemctl status skep-agentd' on that host",
-                                .since_ns = v->cause.since_ns });
+        scan_report(s, PROBLEM_REPLICAS_MISSING,
+                    arena_printf(s->arena, "may still run on %s, whose agent is silent",
+                                 scan_node_name(s, node_id)),
+                    "Skep can neither check nor restart it there, so look on that host");
 
+    scan_refer(s, p, "systemctl status skep-agentd");
+    p->started_at = v->cause.since_ns;
     p->cause = (char *)CAUSE_AGENT_SILENT;
     return p;
 }
@@ -111,11 +114,14 @@ static Skep__Problem *report_fault(struct scan *s, const Skep__Service *service,
 {
     enum problem_code code = code_of(&v->cause);
     const char *summary = "does not work fully";
+    bool ails = false; /* such replicas run, and may get requests */
 
+    for (size_t i = 0; i < v->replica_count; i++)
+        ails |= v->replicas[i].state == REPLICA_UNHEALTHY;
     if (v->update == UPDATE_FAILED) {
         summary = arena_printf(s->arena, "has a paused %s%s",
                                service_in_rollback(service) ? "rollback" : "update",
-                               v->running == 0 ? ", and no replica runs" : "");
+                               v->running == 0 ? ", and no healthy replica" : "");
         return report(s, PROBLEM_UPDATE_FAILED, summary, &v->cause);
     }
     if (v->update == UPDATE_BLOCKED && v->cause.reason == v->update_cause.reason)
@@ -131,8 +137,9 @@ static Skep__Problem *report_fault(struct scan *s, const Skep__Service *service,
     else if (service_is_job(service->spec))
         summary = v->ended ? "has failed" : "has not completed";
     else if (v->running < v->replicas_desired)
-        summary = arena_printf(s->arena, "runs %" PRIu64 " of %" PRIu64 " replica%s", v->running,
-                               v->replicas_desired, v->replicas_desired == 1 ? "" : "s");
+        summary = arena_printf(s->arena, "%s %" PRIu64 " of %" PRIu64 " replica%s%s",
+                               ails ? "has" : "runs", v->running, v->replicas_desired,
+                               v->replicas_desired == 1 ? "" : "s", ails ? " healthy" : "");
     Skep__Problem *unheard =
         code == PROBLEM_REPLICAS_MISSING && !v->crash_loop ? report_unheard(s, v) : NULL;
 

@@ -113,7 +113,11 @@ static Skep__RouteTraffic__State state_of(const struct watch *w)
 {
     if (w->failing)
         return TRAFFIC_STATE(FAILING);
-    return w->failed_in_a_row >= WATCH_RUN ? TRAFFIC_STATE(SUSPECT) : TRAFFIC_STATE(FINE);
+    const bool lasts =
+        w->mostly_since_ms != 0 && w->failure_ms >= w->mostly_since_ms + WATCH_SAMPLE_MS;
+
+    return w->failed_in_a_row >= (lasts ? WATCH_RUN_LASTING : WATCH_RUN) ? TRAFFIC_STATE(SUSPECT)
+                                                                         : TRAFFIC_STATE(FINE);
 }
 
 static void judge(const struct subject *s, const struct route_traffic *r, Skep__RouteTraffic *m)
@@ -162,8 +166,9 @@ bool traffic_may_fail(const struct traffic *t, const char *service_id)
         const struct route_traffic *r = service->routes[i].traffic;
 
         for (size_t k = 0; r != NULL && k < TRAFFIC_HOSTS_MAX; k++)
-            failing = failing || r->watch.failing ||
-                      (r->hosts[k].watch.failing && r->hosts[k].watch.mostly_since_ms != 0);
+            failing = failing || state_of(&r->watch) != TRAFFIC_STATE(FINE) ||
+                      (state_of(&r->hosts[k].watch) != TRAFFIC_STATE(FINE) &&
+                       r->hosts[k].watch.mostly_since_ms != 0);
     }
     return failing;
 }

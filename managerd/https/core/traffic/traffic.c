@@ -6,10 +6,8 @@
 
 #include "common/hash.h"
 #include "common/model/route.h"
-#include "common/model/service.h"
 #include "common/model/release.h"
 #include "managerd/model/protected.h"
-#include "managerd/store/revisions.h"
 
 enum {
     PAUSE_MS_MIN = 2500,
@@ -18,6 +16,7 @@ enum {
     /* All hosts together send 100 reports a second, or fewer if those have many routes. */
     PAUSE_MS_PER_HOST = 10,
     ROUTES_PER_PAUSE_MS = 20,
+    REPAIR_MS = 15 * 1000, /* without a failure after a change, an idle route counts as repaired */
     TASK_CHANGE_MS = 3000, /* until every proxy knows of it */
 };
 
@@ -148,9 +147,10 @@ static void forget_outcomes(struct route_traffic *r)
 {
     r->watch = (struct watch){ 0 };
     memset(r->hosts, 0, sizeof(r->hosts));
+    r->may_be_repaired = false;
 }
 
-/* Any change may be the repair, so only later requests are judged. The totals go on. */
+/* Any change may be the repair, so the next requests decide. The totals go on. */
 static void on_service(struct traffic *t, const struct store *s, const char *id, uint64_t now_ms)
 {
     struct service_traffic *before = take_out(&t->services, id);
@@ -161,7 +161,7 @@ static void on_service(struct traffic *t, const struct store *s, const char *id,
 
         if (r != NULL && r->traffic == NULL && before->routes[i].traffic != NULL) {
             r->traffic = TAKE_PTR(before->routes[i].traffic);
-            forget_outcomes(r->traffic);
+            r->traffic->may_be_repaired = true;
         }
     }
     if (service != NULL) {
@@ -189,23 +189,12 @@ static void on_task(struct service_traffic *service, uint64_t now_ms)
     }
 }
 
-/* Pausing or resuming a failed release repairs nothing, so its problem must not end. */
-static bool may_repair(const struct store *s, const struct store_event *ev)
-{
-    const Skep__Service *before = (const Skep__Service *)ev->before,
-                        *after = (const Skep__Service *)ev->after;
-
-    return before == NULL || after == NULL || protected_service(s, after->spec) == NULL ||
-           service_in_rollback(after) || before->run_state != after->run_state ||
-           !revisions_same_spec(before->spec, after->spec);
-}
-
 void traffic_on_event(struct traffic *t, const struct store *s, const struct store_event *ev,
                       uint64_t now_ms)
 {
     const ProtobufCMessage *object = ev->after != NULL ? ev->after : ev->before;
 
-    if (ev->kind == SKEP__KIND__KIND_SERVICE && may_repair(s, ev))
+    if (ev->kind == SKEP__KIND__KIND_SERVICE)
         on_service(t, s, object_id(object), now_ms);
     else if (ev->kind == SKEP__KIND__KIND_TASK)
         on_task(service_of(t, s, ((const Skep__Task *)object)->service_id), now_ms);
@@ -225,6 +214,8 @@ void traffic_advance(struct traffic *t, uint64_t now_ms)
 
             if (r == NULL)
                 continue;
+            if (r->may_be_repaired && now_ms >= service->changed_ms + REPAIR_MS)
+                forget_outcomes(r);
             watch_advance(&r->watch, now_ms);
             for (size_t k = 0; k < TRAFFIC_HOSTS_MAX; k++) {
                 if (r->hosts[k].watch.mostly_since_ms != 0)
@@ -348,6 +339,10 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
         traffic_history_add(&r->traffic->history, &c, m->age_ms, now_ms);
         recent_add(&r->traffic->recent, &c, m->age_ms, now_ms);
         count_for_host(find(&t->reporters, node_id), c, m->age_ms, now_ms);
+        r->traffic->may_be_repaired &= outcomes_failed(&o) == 0;
+        if (r->traffic->may_be_repaired && o.served > 0 &&
+            now_ms >= service->changed_ms + m->age_ms)
+            forget_outcomes(r->traffic);
         watch_add(&r->traffic->watch, &o, now_ms);
         o.failures[OUTCOME_UNANSWERED] = 0; /* one host may get all the long polls */
         watch_host(r->traffic, node_id, &o, now_ms);

@@ -27,6 +27,7 @@ struct route_traffic {
     struct host_watch hosts[TRAFFIC_HOSTS_MAX]; /* those with mostly failures; others are free */
     struct id worked_on; /* the host that last had only successes, unless it has failed since */
     uint64_t worked_ms;
+    bool may_be_repaired; /* its service has changed, and no request has failed since */
 };
 
 struct counted_route {

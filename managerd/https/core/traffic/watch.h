@@ -10,6 +10,7 @@ enum {
     WATCH_SAMPLE_MS = 10 * 1000, /* failures must also last this long */
     WATCH_FAILURES_MIN = 10,
     WATCH_RUN = 5,              /* so many requests in a row with one outcome are no accident */
+    WATCH_RUN_LASTING = 3,      /* nor are so many failures that span a sample */
     WATCH_QUIET_MS = 90 * 1000, /* it outlasts the pause of a monitor that asks every minute */
 };
 

@@ -7,8 +7,7 @@
 #include "common/model/level.h"
 #include "common/message.h"
 #include "ctl/ops/history.h"
-#include "managerd/health/core/problems/latest_change.h"
-#include "managerd/model/protected.h"
+#include "managerd/store/revisions.h"
 #include "test/lib/history_script.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -364,13 +363,6 @@ TEST_LOOP(a_rollback_keeps_replicas_or_secrets, 0, 6)
 #define HASH "0123456789abcdef0123456789abcdef01234567"
 #define IMAGE "task.container.image=nginx:"
 
-static const char *latest(void)
-{
-    return latest_change(&(struct scan){ .store = w.store, .arena = &arena }, "app", true,
-                         INT64_MAX);
-}
-#define LATEST_HAS(text) ck_assert_msg(strstr(latest(), text) != NULL, "%s", latest())
-
 TEST(only_a_whole_hash_is_a_commit)
 {
     ck_assert(commit_is_valid(HASH) && commit_is_valid(HASH "0123456789abcdef01234567-dirty"));
@@ -393,67 +385,6 @@ TEST(a_commit_belongs_only_to_the_revision_that_it_made)
         ck_assert_str_eq(both[i]->entries[0]->commit, HASH);
         ck_assert_str_eq(both[i]->entries[2]->commit, "");
     }
-}
-
-TEST(the_latest_change_is_neither_a_restart_nor_a_scaling)
-{
-    deploy(1, "web", "");
-    deploy(1, "db", "");
-    ck_assert_str_eq(latest(), "");
-    store_tx_git_commit(w.tx, HASH "-dirty");
-    deploy(2, "web", IMAGE "2");
-    deploy(2, "cache", "");
-    deploy(3, "db", "task.force_update=1");
-    LATEST_HAS("revision 2 (less than a second ago, by ann@m1, commit 01234567-dirty), which "
-               "changed cache, web; 'ctl stack rollback --to 1 app'");
-    deploy(4, "cache", "replicated.replicas=4");
-    LATEST_HAS("'ctl stack rollback --keep-replicas --to 1 app'");
-}
-
-TEST(no_advice_undoes_a_change_that_came_after_the_failures_began)
-{
-    const struct scan scan = { .store = w.store, .arena = &arena };
-
-    deploy(1, "web", "");
-    deploy(2, "web", IMAGE "2");
-    int64_t at_ns = revisions_of_stack(w.store, "app")->entries[1]->created_at;
-
-    ck_assert_ptr_nonnull(strstr(latest_change(&scan, "app", true, at_ns), "stack rollback"));
-    ck_assert_ptr_nonnull(strstr(latest_change(&scan, "app", true, at_ns - 1), "stack history"));
-}
-
-TEST_LOOP(no_advice_undoes_a_rollback, 0, 2)
-{
-    deploy(1, "web", "");
-    deploy(2, "web", IMAGE "2");
-    ck_assert_int_eq(_i == 0 ? world_stack_roll_back_to(&w, "app", 1)
-                             : world_service_roll_back_to(&w, "web", 1),
-                     0);
-    LATEST_HAS("web; see 'ctl stack history app'");
-    deploy(3, "web", IMAGE "3");
-    LATEST_HAS("--to 3 app");
-    LATEST_HAS("old code on newer data, and may run migrations again");
-}
-
-TEST_LOOP(no_advice_returns_to_a_release_that_was_judged_bad, 0, 5)
-{
-    static const char *const releases[] = {
-        "release.base_number=1 release.number=2 release.state=PASSED",
-        "release.base_number=1 release.number=2 release.state=TAKEN_BACK",
-        "release.base_number=1 release.number=2 release.state=FAILED",
-        "release.base_number=2 release.number=3 release.repairs=true",
-        "release.base_number=2 release.number=3 release.state=FAILED",
-    };
-    Skep__Project *p = MESSAGE_NEW(&arena, project);
-
-    deploy(1, "web", "");
-    deploy(2, "web", IMAGE "2");
-    deploy(3, "web", IMAGE "3");
-    spec_set_all(&p->base, &arena,
-                 arena_printf(&arena, "id=%s name=app %s", protected_id("app").s, releases[_i]));
-    store_tx_create(w.tx, &p->base);
-    ck_assert_int_eq(world_apply(&w, w.tx), 0);
-    LATEST_HAS(_i == 0 ? "--to 2 app" : "see 'ctl stack history app'");
 }
 
 TEST(a_restart_in_place_is_no_change_to_undo)

@@ -74,7 +74,7 @@ TEST(a_short_burst_is_forgiven)
     noise_percent = 100;
     visit(1);
     noise_percent = 0;
-    ends_as(RELEASE(PASSED), "100 of");
+    ends_as(RELEASE(PASSED), "requests failed, after 100 failures during the update");
 }
 
 TEST(a_repair_stays_whether_it_helps_or_not)

@@ -75,7 +75,9 @@ static void observe(struct arena *a)
         p->kind = arena_strdup(a, i % 2 == 0 ? "service" : "volume");
         p->code = arena_strdup(a, i % 2 == 0 ? "task-failed" : "volume-backup-old");
         p->summary = arena_printf(a, "fails at %u", (unsigned)w.now_ms);
-        p->detail = arena_strdup(a, "The password hush is wrong.");
+        p->detail = p->explanation = arena_strdup(a, "The password hush is wrong.");
+        p->command = arena_strdup(a, "ctl why web");
+        p->remedy = MESSAGE_NEW(a, remedy);
         p->severity =
             w.critical ? SKEP__PROBLEM__SEVERITY__CRITICAL : SKEP__PROBLEM__SEVERITY__WARNING;
         if (w.fault != NULL) {
@@ -97,6 +99,8 @@ static void receive(const struct news *news)
         const Skep__Problem *p = news->problems[i];
 
         ck_assert_ptr_null(strstr(p->detail, "hush"));
+        ck_assert(w.fault != NULL || strstr(p->explanation, "hush") == NULL);
+        ck_assert_ptr_null(p->remedy);
         w.criticals += p->ended_at == 0 && p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL;
         (p->ended_at != 0 ? w.ends : w.starts)[p->id[0] - '0']++;
     }
@@ -306,6 +310,22 @@ TEST_LOOP(text_stays_text, 0, ARRAY_LEN(types))
     json_decref(json);
     if (receiver_type(w.stored) == RECEIVER_TEAMS)
         ck_assert_ptr_null(strstr(body, "\\n"));
+}
+
+TEST(a_message_has_the_three_lines_or_else_the_detail)
+{
+    Skep__Problem p = SKEP__PROBLEM__INIT;
+    const struct letter letter = { w.stored, "c", { (const Skep__Problem *[]){ &p }, 1, 0 } };
+
+    spec_set_all(&p.base, &f.arena, "kind=node name=m1 summary=fails detail=All. explanation=Why.");
+    p.command = fixture_str(&f, "ctl node ls");
+    ck_assert_ptr_nonnull(strstr(form_write(&f.arena, &letter), "\"Command\":\"ctl node ls\""));
+    w.stored->type = fixture_str(&f, "text");
+    ck_assert_str_eq(strchr(form_write(&f.arena, &letter), '\n'),
+                     "\nnotice: node m1 fails.\n  Why.\n  ctl node ls");
+    p.command = fixture_str(&f, "");
+    ck_assert_str_eq(strchr(form_write(&f.arena, &letter), '\n'),
+                     "\nnotice: node m1 fails.\n  All.");
 }
 
 static void stop_loop(void *loop)

@@ -294,7 +294,9 @@ static const struct {
 } wordings[] = {
     { { .node = BUSY }, "service web; free the port" },
     { { .service = "update_status.state=PAUSED" }, "has a paused update: " },
-    { { .service = "update_status.state=PAUSED", .task = FAILS }, "update, and no replica runs" },
+    { { .service = "update_status.state=PAUSED", .task = FAILS },
+      "update, and no healthy replica" },
+    { { .task = "status.unhealthy=true status.unready=true" }, "has 0 of 1 replica healthy" },
     { { .mirror = "sides[1].state=STALE unsynced_bytes=3MiB" }, "m2 is catching up, with 3MiB" },
     { { .mirror = "sides[0].went_back.count=1 sides[0].stamp.written_at=1h" },
       "T00:00:00Z instead of 1970-01-01T01:00:00Z" },
@@ -713,26 +715,21 @@ TEST(a_slow_leader_pauses_longer_between_checks)
     ck_assert_uint_eq(problems_pause_ms(10, 600000), 0);
 }
 
-#define UPDATED(when)                                                                              \
-    "previous_spec.annotations.name=api update_status.started_at=1h "                              \
-    "update_status.completed_at=" when " update_status.state="
-
 static const struct {
-    const char *api, *node, *health, *blamed, *text;
+    const char *api, *node, *health, *text, *command;
 } behind[] = {
-    { .text = "not known; it may be in web or a service behind it, such as api, db. " },
-    { UPDATED("1000h") "COMPLETED", .blamed = "api", .text = "'ctl service rollback api'" },
-    { UPDATED("999h") "COMPLETED", .text = "not known" },
-    { UPDATED("1000h") "ROLLBACK_COMPLETED", .text = "not known" },
-    { UPDATED("1000h") "COMPLETED", .health = "FROZEN", .blamed = "db",
-      .text = "db has a frozen task; see 'ctl why db'. Possible cause: api" },
-    { .health = "MEMORY_KILL", .blamed = "db", .text = "--limit-memory SIZE db'" },
-    { UPDATED("1000h") "COMPLETED", .node = "fitness.fault=PATH", .blamed = "m2",
-      .text = "inspect --pretty m2'. Otherwise" },
-    { .node = "fitness.fault=GATEWAY", .text = "not known" },
+    { .text = "not known. It may be in web or behind it, in api and db.",
+      .command = "ctl why web" },
+    { .health = "FROZEN", .text = "cause: db has a frozen task.", .command = "ctl why db" },
+    { .health = "MEMORY_KILL", .text = "db had a process killed", .command = "ctl why db" },
+    { "run_state=RUN_STOPPED", .text = "cause: api is stopped.", .command = "ctl why api" },
+    { .node = "fitness.fault=PATH",
+      .text = "m2 is a host",
+      .command = "ctl node inspect --pretty m2" },
+    { .node = "fitness.fault=GATEWAY", .text = "not known", .command = "ctl why web" },
     { "spec.annotations.labels[0].key=com.docker.stack.namespace "
       "spec.annotations.labels[0].value=other",
-      .text = "or more. 'ctl route logs" },
+      .text = "not known. See 'ctl why web'.", .command = "ctl why web" },
 };
 
 TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))
@@ -762,31 +759,13 @@ TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))
     while (at + 1 < p.list->n_open && strcmp(p.list->open[at]->code, "requests-failing") != 0)
         at++;
     const Skep__Problem *found = p.list->open[at];
-    const char *blamed = behind[_i].blamed != NULL ? behind[_i].blamed : "web.test";
 
     ck_assert_str_eq(found->name, "web");
-    ck_assert_str_eq(strrchr(found->summary, ' ') + 1, blamed);
+    ck_assert_str_eq(found->summary, "fails most requests to web.test");
+    ck_assert_str_eq(found->command, behind[_i].command);
     ck_assert_msg(strstr(found->detail, behind[_i].text) != NULL, "%s", found->detail);
-    if (strstr(found->detail, "such as") != NULL)
-        ck_assert(!p.list->suspects[0]->likely &&
-                  p.list->suspects[1]->likely == (strcmp(blamed, "db") == 0));
-}
-
-#define IN_SHOP                                                                                    \
-    "spec.annotations.labels[0].key=com.docker.stack.namespace "                                   \
-    "spec.annotations.labels[0].value=shop"
-
-TEST(failing_requests_name_the_latest_change_of_the_stack)
-{
-    build(&(struct row){ .service = ROUTE IN_SHOP, .requests_fail = true });
-    store_tx_raise(f.tx, LEVEL_NEWEST);
-    add(fixture_service(&f, "s4", "apart", 0), NULL);
-    add(fixture_service(&f, "s2", "api", 0), IN_SHOP);
-    check_at(NOW_NS);
-    const char *detail = p.list->open[0]->detail;
-
-    ck_assert_msg(strstr(detail, "changed api; 'ctl stack rollback --to 1 shop'") != NULL, "%s",
-                  detail);
+    if (p.list->n_suspects > 0)
+        ck_assert(p.list->suspects[1]->likely == (behind[_i].health != NULL));
 }
 
 TEST(a_paused_update_does_not_hide_failing_requests)

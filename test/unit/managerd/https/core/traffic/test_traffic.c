@@ -223,7 +223,29 @@ TEST(a_task_that_speaks_tls_is_named_and_an_update_ends_that)
     pass(1);
     change(SKEP__KIND__KIND_SERVICE, "s1", "spec.https.task_tls=true");
     (void)report("n1");
+    pass(15);
     ck_assert_str_eq(finding()->summary, "");
+}
+
+TEST(a_change_ends_the_failures_only_if_the_next_requests_succeed)
+{
+    ck_assert_uint_gt(load(20, 0, 5, BY_TASK(500)), 0);
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.task.force_update=1");
+    ck_assert(fails());
+    ck_assert_uint_eq(load(20, 0, 5, BY_TASK(500)), 20);
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.task.force_update=2");
+    ck_assert_uint_eq(load(5, 5, 0, BY_TASK(500)), 0);
+}
+
+TEST_LOOP(three_failures_in_a_row_count_if_they_last, 0, 2)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        ck_assert(!traffic_may_fail(&traffic, "s1"));
+        send_from("n1", 1, BY_TASK(500));
+        pass(_i == 0 ? 1 : 8);
+    }
+    ck_assert_int_eq(finding()->state, _i == 0 ? TRAFFIC_STATE(FINE) : TRAFFIC_STATE(SUSPECT));
+    ck_assert_int_eq(traffic_may_fail(&traffic, "s1"), _i);
 }
 
 TEST(refusals_and_a_handful_of_failures_are_no_problem)

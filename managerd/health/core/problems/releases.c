@@ -1,0 +1,111 @@
+/* Finds the way back from a failed update. Only a version that was seen to fail is rolled back:
+ * that a change came before an outage proves nothing. */
+#include "managerd/health/core/problems/scan.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/model/release.h"
+#include "common/model/revision_failure.h"
+#include "common/text_list.h"
+#include "managerd/model/protected.h"
+#include "managerd/model/release.h"
+#include "managerd/model/way_back.h"
+#include "managerd/store/revisions.h"
+#include "proto/control.pb-c.h"
+
+struct way {
+    const Skep__HistoryEntry *to; /* NULL: the history lacks it */
+    bool scaled, others_changed;  /* since then */
+};
+
+/* Finds the last revision of a service or stack that has the good version. */
+static struct way find_way(const Skep__History *h, const char *service_id, uint64_t version)
+{
+    struct way w = { 0 };
+
+    for (size_t i = h != NULL ? h->n_entries : 0; i-- > 0 && w.to == NULL;) {
+        const Skep__HistoryEntry *e = h->entries[i];
+        size_t k = 0;
+
+        while (k < e->n_members && strcmp(e->members[k]->service_id, service_id) != 0)
+            k++;
+        if (k < e->n_members && e->members[k]->spec_version <= version)
+            w.to = e;
+        else if (e->scaling)
+            w.scaled = true;
+        else if (e->cause != SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)
+            w.others_changed |= k == e->n_members || !e->members[k]->changed;
+    }
+    return w;
+}
+
+/* Tells whether the judge has seen this version fail too, before the release or after it. */
+static bool has_failed_too(const struct store *s, const Skep__Release *r,
+                           const Skep__Revision *good)
+{
+    const char *id = good->service_id;
+    const struct way base = find_way(revisions_of_service(s, id), id, r->since_version);
+
+    return r->rollback == ROLLBACK(UNDONE) ||
+           ((r->repairs || text_list_has(r->ailing, r->n_ailing, id)) &&
+            (base.to == NULL || base.to->members[0]->spec_version == good->spec_version));
+}
+
+/* Returns the version that has worked, or NULL if there is none or no return would help. */
+static const Skep__Revision *find_good(const struct store *s, const Skep__Service *service)
+{
+    const Skep__Project *p = protected_service(s, service->spec);
+    const Skep__Release *r = p != NULL ? p->release : NULL;
+    const bool judged =
+        r != NULL && r->state != RELEASE(PASSED) && service->meta->spec_version > r->since_version;
+    const Skep__Revision *good =
+        judged ? release_completed_by(s, service, r->since_version) : release_proven(s, service);
+
+    if (good == NULL || service_in_rollback(service) ||
+        way_back_same_version(good->spec, service->spec))
+        return NULL;
+    if (judged && (r->state == RELEASE(WATCHED) || has_failed_too(s, r, good)))
+        return NULL; /* a watched release may yet be taken back without an operator */
+    return p != NULL && way_back_runs_once(s, service, good->spec_version) ? NULL : good;
+}
+
+static const char *options_of(struct scan *s, struct way w)
+{
+    return arena_printf(s->arena, "%s--to %" PRIu64 " ", w.scaled ? "--keep-replicas " : "",
+                        w.to->number);
+}
+
+/* A stack goes back as a whole, unless that would also undo other releases. */
+void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Revision *good = find_good(s->store, service);
+    Skep__StackRollbackRequest all = SKEP__STACK_ROLLBACK_REQUEST__INIT;
+    Skep__ServiceUpdateRequest one = SKEP__SERVICE_UPDATE_REQUEST__INIT;
+
+    if (good == NULL)
+        return;
+    all.stack = (char *)revisions_stack_name(service->spec);
+    const Skep__History *h = all.stack != NULL ? revisions_assemble(s->store, all.stack, &a) : NULL;
+    struct way w = find_way(h, service->id, good->spec_version);
+
+    if (w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to)) {
+        all.number = w.to->number;
+        all.keep_replicas = w.scaled;
+        (void)scan_offer(s, p, SKEP__METHOD__METHOD_STACK_ROLLBACK, &all.base,
+                         "ctl stack rollback %s%s", options_of(s, w), all.stack);
+    }
+    one.id = service->id;
+    one.rollback = true;
+    if (good->spec_version != service->previous_spec_version) {
+        w = find_way(revisions_of_service(s->store, service->id), service->id, good->spec_version);
+        if (w.to == NULL)
+            return;
+        one.to_revision = w.to->number;
+        one.keep_replicas = w.scaled;
+    }
+    (void)scan_offer(s, p, SKEP__METHOD__METHOD_SERVICE_UPDATE, &one.base,
+                     "ctl service rollback %s%s", one.to_revision != 0 ? options_of(s, w) : "",
+                     s->name);
+}

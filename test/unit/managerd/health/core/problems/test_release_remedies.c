@@ -1,0 +1,191 @@
+/* The one command of a failed release, with the real orchestrator and judge. */
+#include "test/unit/managerd/releases/core/visited_shop.h"
+
+#include "common/message.h"
+#include "managerd/access/core/reads.h"
+#include "managerd/health/core/problems/problems.h"
+#include "test/lib/control_methods.h"
+
+#define UPLOADS                                                                                    \
+    "https.routes[0]=a.test:80 replicated.replicas=2 update.parallelism=1 "                        \
+    "task.container.mounts[0].type=BIND task.container.mounts[0].source=/up "                      \
+    "task.container.mounts[0].target=/up"
+
+FIXTURE(open_shop, close_shop);
+
+/* Returns the service's problem, or NULL. */
+static const Skep__Problem *problem(const char *name, const char *code)
+{
+    const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct problem_facts facts = { .store = w->store,
+                                         .now_ns = w->wall_ns,
+                                         .now_ms = w->now_ms,
+                                         .health = &health,
+                                         .traffic = &traffic };
+    const Skep__Problem *found = NULL;
+    struct problems all = { 0 };
+
+    traffic_advance(&traffic, w->now_ms);
+    problems_check(&all, &facts);
+    for (size_t i = 0; i < all.list->n_open; i++) {
+        const Skep__Problem *p = all.list->open[i];
+
+        if (strcmp(p->name, name) == 0 && strcmp(p->code, code) == 0)
+            found = (const Skep__Problem *)message_clone_arena(&arena, &p->base);
+    }
+    problems_deinit(&all);
+    return found;
+}
+
+static const Skep__Problem *advises(const char *name, const char *code, const char *command)
+{
+    const Skep__Problem *p = problem(name, code);
+
+    ck_assert_ptr_nonnull(p);
+    ck_assert_str_eq(p->command, command);
+    ck_assert_int_eq(p->remedy != NULL, strstr(command, "rollback") != NULL);
+    contains(p->detail, command);
+    return p;
+}
+
+static void follow(const char *name, const char *command)
+{
+    const Skep__Remedy *r = advises(name, "update-failed", command)->remedy;
+    const struct control_method *m = control_method_find(r->method);
+    ProtobufCAllocator allocator = message_arena_allocator(&arena);
+    const ProtobufCMessage *request =
+        protobuf_c_message_unpack(m->request, &allocator, r->body.len, r->body.data);
+
+    ck_assert_msg(world_change(w, m->change, request) == 0, "%s", w->e.message);
+    visit(60);
+    ck_assert_ptr_null(problem(name, "update-failed"));
+    ck_assert_ptr_null(problem("web", "requests-failing"));
+}
+
+static void deploy(const char *name, const char *image, const char *more)
+{
+    send(name, image, more);
+    visit(30);
+}
+
+TEST(a_stack_goes_back_past_all_failed_updates_and_keeps_its_scaling)
+{
+    protect(false);
+    deploy("worker", "crash-1:2", "");
+    advises("worker", "update-failed", "ctl stack rollback --to 2 shop");
+    deploy("worker", "reject:3", "");
+    deploy("web", "web:1", WEB " replicated.replicas=3");
+    follow("worker", "ctl stack rollback --keep-replicas --to 2 shop");
+    has_image("worker", "worker:1");
+    ck_assert_uint_eq(world_service(w, "web")->spec->replicated->replicas, 3);
+}
+
+TEST(a_later_release_of_another_service_stays)
+{
+    protect(false);
+    deploy("worker", "crash-1:2", "");
+    deploy("web", "web:2", WEB);
+    follow("worker", "ctl service rollback worker");
+    has_image("worker", "worker:1");
+    has_image("web", "web:2");
+}
+
+TEST(a_rollback_that_needs_a_yes_is_not_offered)
+{
+    deploy("web", "web:2", UPLOADS);
+    ends_as(RELEASE(PASSED), "");
+    store_tx_author(w->tx, "ann", 7);
+    send("web", "bad:3", UPLOADS);
+    store_tx_author(w->tx, "ann", 7);
+    send("extra", "extra:1", "");
+    ends_as(RELEASE(FAILED), "requests");
+    follow("web", "ctl service rollback web"); /* the stack's would remove a service */
+    has_image("web", "web:2");
+}
+
+TEST_LOOP(a_failed_release_that_stays_has_one_way_back, 0, 2)
+{
+    deploy("web", "web:2", UPLOADS);
+    ends_as(RELEASE(PASSED), "");
+    for (int i = 0; i <= _i; i++) {
+        send("web", arena_printf(&arena, "bad:%d", 3 + i), UPLOADS);
+        ends_as(RELEASE(FAILED), "");
+    }
+    noise_percent = 100;
+    visit(20);
+    advises("web", "requests-failing", "ctl stack rollback --to 3 shop");
+    noise_percent = 0;
+    follow("web", "ctl stack rollback --to 3 shop");
+    has_image("web", "web:2");
+}
+
+TEST(no_rollback_returns_to_a_version_that_failed_too)
+{
+    noise_percent = 100;
+    visit(2);
+    send("web", "web:2", WEB);
+    ends_as(RELEASE(FAILED), "the site still fails");
+    advises("web", "update-failed", "ctl why web");
+}
+
+TEST(a_paused_rollback_does_not_return_to_what_it_left)
+{
+    protect(false);
+    deploy("worker", "crash-50:2", "");
+    ck_assert_int_eq(world_service_update(w, "worker", NULL), 0);
+    visit(30);
+    Skep__Service paused = *world_service(w, "worker");
+    Skep__UpdateStatus status = *paused.update_status;
+
+    status.state = SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED;
+    paused.update_status = &status;
+    store_tx_update(w->tx, &paused.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    advises("worker", "update-failed", "ctl why worker");
+}
+
+TEST_LOOP(an_outage_after_a_release_gets_no_rollback, 0, 2)
+{
+    protect(_i == 0);
+    deploy("web", "web:2", WEB);
+    visit(30);
+    noise_percent = 100;
+    visit(20);
+    const Skep__Problem *p =
+        advises("web", "requests-failing", _i == 0 ? "ctl why web" : "ctl stack history shop");
+
+    contains(p->explanation, "The cause is not known.");
+    ck_assert_int_eq(strstr(p->explanation, "soon after revision 3") != NULL, _i);
+}
+
+TEST(a_quiet_site_that_fails_every_request_has_a_problem)
+{
+    noise_percent = 100;
+    for (int i = 0; i < 4; i++) {
+        per_second = 1;
+        visit(1);
+        per_second = 0;
+        visit(7);
+    }
+    ck_assert_int_eq(problem("web", "requests-failing")->severity,
+                     SKEP__PROBLEM__SEVERITY__WARNING);
+}
+
+TEST(a_deployer_gets_only_the_requests_of_its_role)
+{
+    Skep__ProblemListResponse list = SKEP__PROBLEM_LIST_RESPONSE__INIT;
+    Skep__Grants grants = SKEP__GRANTS__INIT;
+    const struct access who = { ACCESS_DEPLOYER, "ci", &grants };
+
+    spec_set_all(&grants.base, &arena, "stacks[0]=shop");
+    for (int i = 0; i < 2; i++)
+        spec_set_all(
+            &list.base, &arena,
+            arena_printf(
+                &arena, "open[%d].kind=service open[%d].id=%s open[%d].remedy.method=METHOD_%s", i,
+                i, world_service(w, "web")->id, i, i == 0 ? "STACK_ROLLBACK" : "NODE_UPDATE"));
+    const Skep__ProblemListResponse *seen = (const Skep__ProblemListResponse *)access_answer_view(
+        &(struct access_call){ .store = w->store, .who = &who, .arena = &arena }, &list.base);
+
+    ck_assert(seen->open[0]->remedy != NULL && seen->open[1]->remedy == NULL);
+}
