@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "common/model/level.h"
+#include "common/model/mirror.h"
 #include "common/model/node.h"
 #include "common/text.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/service.h"
+#include "ctl/ops/volume_view.h"
 #include "ctl/ops/what_if.h"
 #include "proto/volume_moves.pb-c.h"
 
@@ -72,72 +74,55 @@ static void tell_of_side(struct context *c, const Skep__Mirror *m, const Skep__M
              "A failover to it loses them for good, in all volumes of the mirror");
 }
 
-/* The leader chooses among the copies, so all that it could take are named. Returns the newest
- * one's time. */
-static int64_t tell_of_copies(struct context *c, const Skep__Volume *v, const char *from)
+/* Returns the copy that the failover of v takes, or NULL for a mirror's side. A repeated request
+ * may find the failover ended, and then only the earlier records have that copy. */
+static const Skep__VolumeCopy *taken_copy(const Skep__Volume *v, const struct objects *before)
 {
-    int64_t newest = 0;
+    const Skep__VolumeOperation *op = volume_moving(v) != NULL ? v->operation : v->last_move;
 
-    for (size_t i = 0; i < v->n_copies; i++) {
-        const Skep__VolumeCopy *copy = v->copies[i];
+    if (op == NULL || op->type != SKEP__VOLUME_OPERATION__TYPE__FAILOVER || op->error[0] != '\0')
+        return NULL;
+    for (size_t i = 0; i <= before->count; i++) {
+        const Skep__Volume *record = i == 0 ? v : before->items[i - 1]->volume;
 
-        if (!volume_copy_exists(copy) || copy->role == ROLE(INCOMING))
-            continue;
-        if (from[0] == '\0'
-                ? copy->role != ROLE(SUPERSEDED)
-                : strcmp(copy->host->hostname, from) == 0 || strstr(copy->id, from) == copy->id)
-            lost_writes_of_copy(c, copy, "Later writes are not in it");
-        newest = MAX(newest, copy->role != ROLE(SUPERSEDED) ? copy->taken_at : 0);
-    }
-    return newest;
-}
-
-void lost_writes_of_failover(struct context *c, const char *ref, const char *from)
-{
-    struct objects mirrors = { 0 };
-    Skep__Object *o = NULL;
-    Skep__Node *holder = NULL;
-    struct err e = { 0 };
-
-    if (mirror_view_list(c, &mirrors, &e) < 0)
-        return;
-    const Skep__Volume *v =
-        object_get(c, SKEP__KIND__KIND_VOLUME, ref, &o, &e) == 0 && volume_is_whole(o) ? o->volume
-                                                                                       : NULL;
-    const Skep__Mirror *m = v != NULL ? mirror_view_get(&mirrors, v->mirror_id) : NULL;
-
-    /* Restored managers take a mirror's name, even if a volume has it too. */
-    for (size_t i = 0; i < mirrors.count; i++) {
-        const Skep__Mirror *named = mirrors.items[i]->mirror;
-
-        if (strcasecmp(named->spec->annotations->name, ref) == 0 &&
-            (v == NULL || MIRROR_IS(named, IN_DOUBT)))
-            m = named;
-    }
-    for (size_t i = 0; m != NULL && i < m->n_sides + m->n_former_sides; i++) {
-        const Skep__MirrorSide *side =
-            i < m->n_sides ? m->sides[i] : m->former_sides[i - m->n_sides];
-
-        if ((strcmp(side->hostname, from) == 0 || strcmp(side->node_id, from) == 0) &&
-            (side != mirror_active_side(m) || MIRROR_IS(m, IN_DOUBT) || side->went_back != NULL)) {
-            tell_of_side(c, m, side);
-            if (i < m->n_sides) /* the leader may pass a former side over for a copy */
-                return;
+        for (size_t k = 0; k < record->n_copies; k++) {
+            if (strcmp(record->copies[k]->id, op->copy_id) == 0)
+                return record->copies[k];
         }
     }
-    const Skep__MirrorSide *other =
-        m != NULL && v != NULL && !volume_is_missing(v) ? mirror_standby_side(m) : NULL;
+    return NULL;
+}
 
-    /* Without `from`, the leader takes no side that lacks writes, and a copy only if no side is
-     * left. */
-    if (from[0] == '\0' && other != NULL && other->whole &&
-        node_get(c, other->node_id, &holder, &e) == 0 && node_is_ready(holder))
-        return;
-    if (v != NULL &&
-        (m == NULL || from[0] != '\0' || volume_is_missing(v) ||
-         node_get(c, v->holder->node_id, &holder, &e) < 0) &&
-        tell_of_copies(c, v, from) < v->backed_up_at && from[0] == '\0' && m == NULL)
+/* The answer shows what the leader has chosen, in every release. What a side lacks is on record
+ * only until it is made active, so the mirrors are read first. */
+int lost_writes_fail_over(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,
+                          struct err *e)
+{
+    struct objects mirrors = { 0 }, volumes = { 0 };
+    int rc = mirror_view_list(c, &mirrors, e);
+
+    if (rc == 0)
+        rc = volume_list(c, &volumes, e);
+    if (rc == 0)
+        rc = volume_send_failover(c, wish, ret, e);
+    const Skep__Volume *v = rc == 0 ? ((const Skep__VolumeMoveResponse *)*ret)->volume : NULL;
+
+    if (v == NULL || v->holder == NULL)
+        return rc;
+    const Skep__VolumeCopy *copy = taken_copy(v, &volumes);
+    const Skep__Mirror *m = mirror_view_get(&mirrors, v->mirror_id);
+
+    if (copy != NULL)
+        lost_writes_of_copy(c, copy, "Later writes are not in it");
+    if (copy != NULL && copy->taken_at < v->backed_up_at && wish.from[0] == '\0')
         lost_writes_of_volume(c, v, "That backup may have later writes; see 'ctl backup --help'");
+    if (copy != NULL || m == NULL)
+        return 0;
+    const Skep__MirrorSide *side = mirror_side_on(m, v->holder->node_id);
+
+    if (side != NULL || (side = mirror_former_side_on(m, v->holder->node_id)) != NULL)
+        tell_of_side(c, m, side);
+    return 0;
 }
 
 void lost_writes_of_node(struct context *c, const char *ref, bool force)
@@ -189,9 +174,14 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
             (fate == IF_LOST_STAYS && !data_loses_last_copy(&d, &w.loss)))
             continue;
         lost_writes_of_volume(c, v, gone);
-        if (d.mirror == NULL)
-            (void)tell_of_copies(c, v, "");
-        else if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
+        for (size_t k = 0; d.mirror == NULL && k < v->n_copies; k++) {
+            const Skep__VolumeCopy *copy = v->copies[k];
+
+            if (volume_copy_exists(copy) &&
+                (copy->role == ROLE(STANDBY) || copy->role == ROLE(MOVED_AWAY)))
+                lost_writes_of_copy(c, copy, "Later writes are not in it");
+        }
+        if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
             tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
     }
 }

@@ -14,11 +14,13 @@ struct failover_wish { /* as VolumeFailoverRequest */
 void lost_writes_of_volume(struct context *c, const Skep__Volume *v, const char *loss);
 void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const char *loss);
 void lost_writes_of_node(struct context *c, const char *ref, bool force);
-void lost_writes_of_failover(struct context *c, const char *ref, const char *from);
 
 /* `from` names the copy; with "" the leader takes the best one. *ret is a VolumeMoveResponse, and
  * ret may be NULL. */
 int volume_send_failover(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,
                          struct err *e) MUST_CHECK;
+/* Does the same, and tells what the copy lacks that the leader has taken. It needs ret. */
+int lost_writes_fail_over(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,
+                          struct err *e) MUST_CHECK;
 
 #endif

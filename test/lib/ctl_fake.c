@@ -246,7 +246,8 @@ static void fake_events(struct fake *k, const Skep__EventsRequest *r, struct cli
 static bool fake_backup(struct fake *k, const struct client_wire *w, struct client_flight *f)
 {
     if ((w->method < METHOD(BACKUP_CONFIGURE) || w->method > METHOD(BACKUP_RESTORE)) &&
-        w->method != METHOD(BACKUP_REMOVE) && w->method != METHOD(VOLUME_VERIFY))
+        w->method != METHOD(BACKUP_REMOVE) && w->method != METHOD(VOLUME_VERIFY) &&
+        w->method != METHOD(VOLUME_FAILOVER))
         return false;
     k->sent_backup = message_clone_arena(&k->arena, w->body);
     if (k->backup_answer != NULL)

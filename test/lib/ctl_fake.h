@@ -54,7 +54,7 @@ struct fake {
     const ProtobufCMessage *project;  /* the answer to PROJECT_GET */
     const ProtobufCMessage *routes;   /* the list of routes */
     const ProtobufCMessage
-        *backup_answer; /* to `ctl backup` and `volume verify`; NULL: they fail */
+        *backup_answer; /* to `ctl backup`, `volume verify` and `failover`; NULL: they fail */
     const void *sent_backup;
     const Skep__LogsReadResponse *logs;
     const Skep__LogsReadResponse *first_logs; /* before those; then the subscription is lost once */

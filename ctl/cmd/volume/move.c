@@ -264,8 +264,7 @@ static int volume_failover(struct ctl *c)
 
     if (ctl_client(c) == NULL)
         return CMD_EXIT_FAILED;
-    lost_writes_of_failover(ctl_context(c), ref, from);
-    int rc = volume_send_failover(ctl_context(c), wish, &answer, &e);
+    int rc = lost_writes_fail_over(ctl_context(c), wish, &answer, &e);
 
     return rc < 0 ? ctl_error(c, rc, &e) : run(c, (Skep__VolumeMoveResponse *)answer, false);
 }
@@ -277,7 +276,7 @@ static int volume_failover(struct ctl *c)
 const struct cmd command_volume_failover = {
     .name = "volume failover", .run = volume_failover, ARGS(1, 1, "VOLUME"), .complete = "volume",
     .summary = "Go on with a standby copy or a mirror's other side, and lose the writes that it lacks",
-    .details = "The command first says how old the copy is. Without --from, the volume's node must be down or have lost it. "
+    .details = "The command says how old the copy is. Without --from, the volume's node must be down or have lost it. "
                "After a failover to a standby copy, that node keeps its data aside until `ctl volume prune`. A mirror keeps "
                "nothing aside: with a stale side, all its volumes lose the later writes for good. Switch its other host off first.",
     OPTIONS(FLAG_MOVE_DETACH,
