@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/ip.h"
-#include "common/model/dns_status.h"
 #include "common/model/image_name.h"
 #include "common/model/node.h"
 #include "common/model/service.h"
@@ -23,14 +22,12 @@ enum {
     MAJORITY_MIN = 3, /* the smallest group that can lose a member and keep a majority */
 };
 
-#define ADD_MIRROR "\"x-skep: {mirror: 10G}\" at the top of the Compose file"
-
 /* A service, and what the loss of one node means for it. */
 struct part {
     const Skep__Service *service;
     size_t tasks, on_node;
-    bool ends;         /* none of its tasks would run */
-    const char *waits; /* why a new task would not start, or NULL */
+    bool ends;  /* none of its tasks would run */
+    bool waits; /* a new task would not start */
 };
 
 struct judge {
@@ -41,11 +38,14 @@ struct judge {
     const Skep__Node *node;
     struct data_loss
         loss; /* of that node; the plan is another's if it has nothing of the project */
+    struct effects effects; /* of that loss */
     bool leaderless, uses_dns;
 };
 
-#define SAY(j, ...)                                                                                \
-    survival_add(&(j)->found, node_name((j)->node), (struct consequence){ __VA_ARGS__ })
+static void note(struct judge *j, enum effect effect, const char *name)
+{
+    strings_add_once(j->q->arena, &j->effects.of[effect], name);
+}
 
 /* A plan counts on a host until the managers have given it up. */
 static void count_on(struct judge *j, const char *node_id)
@@ -117,10 +117,9 @@ static int take_plan(struct judge *j)
                 continue;
             part->ends = is_wholly_on_node(part) && s->waiting == s->created + s->replaced &&
                          s->waiting + s->stopped > 0;
-            for (size_t t = 0; t < s->n_tasks; t++) {
+            part->waits = s->waiting > 0;
+            for (size_t t = 0; t < s->n_tasks; t++)
                 count_on(j, s->tasks[t]->node_id);
-                part->waits = s->tasks[t]->waits[0] != '\0' ? s->tasks[t]->waits : part->waits;
-            }
         }
     }
     return 0;
@@ -203,70 +202,27 @@ static bool needs_registry(const struct judge *j, const struct part *part)
 
 /* ---- data ---- */
 
-static const char *down_because(const struct judge *j, bool down)
+static void judge_volume(struct judge *j, const struct part *part, const Skep__Volume *v)
 {
-    return arena_printf(j->q->arena, "%s%s is %s until it returns, because ",
-                        down ? "" : "some data of ", j->q->project, down ? "down" : "out of reach");
-}
-
-static const char *remedy_for(const struct judge *j, const Skep__ServiceSpec *spec)
-{
-    for (size_t i = 0; i < j->count; i++) {
-        if (j->parts[i].service->spec->mirror != NULL)
-            return "The mirror leaves out volumes with \"mirror: false\", and those of services "
-                   "that are bound to a host; 'ctl volume ls' shows which";
-    }
-    return spec->task->placement != NULL && spec->task->placement->n_constraints > 0
-               ? "Add " ADD_MIRROR ", and let no constraint or path bind the service to one host"
-               : "Add " ADD_MIRROR;
-}
-
-/* Returns whether the volume is why the service would wait. */
-static bool judge_volume(struct judge *j, const struct part *part, const Skep__Volume *v)
-{
-    static const char *const causes[] = {
-        [PROTECTION_NONE] = " has its only copy there",
-        [PROTECTION_STANDBY] =
-            " has only an older copy elsewhere, which 'ctl volume failover' would use",
-        [PROTECTION_MIRROR_COMING] = " is not on its mirror yet",
-        [PROTECTION_MIRROR_LEAVING] = " is leaving its mirror, and will have its only copy there",
-        [PROTECTION_MIRROR_UNSAFE] = " has a mirror whose other host cannot take over now",
-        [PROTECTION_MIRROR] = " cannot run on the other host of its mirror",
-    };
     const struct data_facts d = volume_view_facts(&j->q->view, v, NULL);
-    const char *name = compose_name(part->service->spec);
-    const char *remedy = d.wants_mirror ? "See 'ctl status' and 'ctl node what-if NODE'"
-                                        : remedy_for(j, part->service->spec);
-    enum data_protection protection = data_protection_of(&d);
-    enum data_fate fate = data_fate_of(&d, &j->loss);
-    /* The volume will have left its mirror by then, or would first be copied to a third host. */
-    bool unsafe = fate == IF_LOST_FOLLOWS && protection != PROTECTION_MIRROR;
+    const enum data_fate fate = data_fate_of(&d, &j->loss);
+    const char *name = arena_printf(j->q->arena, "volume %s", v->spec->annotations->name);
 
-    if (part->service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_GLOBAL &&
-        fate != IF_LOST_STAYS && fate != IF_LOST_UNUSED) {
-        SAY(j, HARM_WEAKER, "what ", name, " keeps there is out of reach until it returns", "");
-        return false;
-    }
-    if (fate == IF_LOST_LOSES_WRITES && !j->leaderless)
-        SAY(j, HARM_REAL, "", name,
-            " goes on from its standby copy, and loses the writes since that was taken", remedy);
-    if (fate == IF_LOST_STARTS_EMPTY && !j->leaderless)
-        SAY(j, HARM_REAL, "", name, " starts elsewhere with an empty volume",
-            v->released ? "Its volume was released; 'ctl compose restart' claims it again"
-                        : "Unless that is a cache, keep the data in a named volume on a mirror, "
-                          "without the policy \"fresh\"");
-    if (unsafe && d.wants_mirror && node_is_drained(d.second) && !part->ends)
-        SAY(j, HARM_WEAKER, "", name, " is down until its mirror has been copied to a third host",
-            "Make the mirror's second host active again");
-    else if (fate == IF_LOST_WAITS && !part->ends && !j->leaderless && d.mirror != NULL &&
-             mirror_safety_of(d.mirror, d.active, d.second) == MIRROR_NO_FAILOVER)
-        SAY(j, HARM_REAL, /* the data itself does fail over */
-            arena_printf(j->q->arena, "not all services of %s can run until it returns, because ",
-                         j->q->project),
-            name, causes[protection], remedy);
-    else if (fate == IF_LOST_WAITS || unsafe)
-        SAY(j, HARM_REAL, down_because(j, part->ends || unsafe), name, causes[protection], remedy);
-    return fate == IF_LOST_WAITS;
+    if (fate == IF_LOST_STAYS || fate == IF_LOST_UNUSED)
+        return;
+    if (service_is_global(part->service->spec))
+        note(j, EFFECT_OWN_DATA, name);
+    else if (fate == IF_LOST_LOSES_WRITES)
+        note(j, EFFECT_LOSES_WRITES, name);
+    else if (fate == IF_LOST_STARTS_EMPTY)
+        note(j, EFFECT_STARTS_EMPTY, name);
+    else if (fate == IF_LOST_WAITS)
+        note(j, d.mirror != NULL ? EFFECT_NO_FAILOVER : EFFECT_UNREACHABLE, name);
+    else if (data_protection_of(&d) != PROTECTION_MIRROR)
+        note(j,
+             d.wants_mirror && node_is_drained(d.second) && !part->ends ? EFFECT_LATE
+                                                                        : EFFECT_NO_FAILOVER,
+             name);
 }
 
 /* Without a claim, only the leader knows which tasks use a volume. */
@@ -281,34 +237,21 @@ static bool is_planned_user(const struct judge *j, const struct part *part, cons
     return false;
 }
 
-/* Returns whether its data is why the service would wait. */
-static bool judge_data(struct judge *j, const struct part *part)
+static void judge_data(struct judge *j, const struct part *part)
 {
-    static const char store[] =
-        "A mirror takes named volumes and folders inside the project; it needs " ADD_MIRROR;
-    const Skep__ServiceSpec *spec = part->service->spec;
-    const char *name = compose_name(spec), *paths = "";
-    struct arena *a = j->q->arena;
-    enum data_fate fate = data_fate_of_folders(a, spec, part->on_node > 0, &j->loss, &paths);
-    bool waits =
-        paths[0] != '\0' && fate != IF_LOST_STAYS && (fate == IF_LOST_WAITS || part->waits != NULL);
+    const char *paths = "";
+    const enum data_fate fate =
+        data_fate_of_folders(j->q->arena, part->service->spec, part->on_node > 0, &j->loss, &paths);
 
-    if (waits)
-        SAY(j, HARM_REAL, down_because(j, part->ends), name,
-            arena_printf(a, " has %s only there", paths), store);
-    else if (fate == IF_LOST_STARTS_EMPTY && !j->leaderless)
-        SAY(j, HARM_REAL, "", name,
-            arena_printf(a, " starts elsewhere without what that host has in %s", paths), store);
-    else if (fate == IF_LOST_WAITS && part->ends)
-        SAY(j, HARM_REAL, "", name, " is down until it returns, because it is bound to that host",
-            "Let it use no path and no network of the host");
+    if (paths[0] != '\0' && fate != IF_LOST_STAYS)
+        note(j, fate == IF_LOST_WAITS || part->waits ? EFFECT_UNREACHABLE : EFFECT_STARTS_EMPTY,
+             paths);
     for (size_t i = 0; j->loss.planned != NULL && i < j->q->volumes.count; i++) {
         const Skep__Volume *v = j->q->volumes.items[i]->volume;
 
         if (volume_is_mounted_by(v, part->service) || (v->released && is_planned_user(j, part, v)))
-            waits |= judge_volume(j, part, v);
+            judge_volume(j, part, v);
     }
-    return waits || fate == IF_LOST_WAITS;
 }
 
 /* ---- visitors ---- */
@@ -341,22 +284,6 @@ static struct entrances entrances_of(const Skep__ServiceSpec *spec)
     return e;
 }
 
-static const char *entrance_remedy(const struct needed_hosts *q, bool has_routes)
-{
-    for (size_t i = 0; has_routes && q->routes != NULL && i < q->routes->n_routes; i++) {
-        const Skep__RouteStatus *r = q->routes->routes[i];
-        enum dns_status dns = dns_status_of_word(r->dns);
-
-        if (dns != DNS_STATUS_NONE && dns != DNS_STATUS_KEPT && dns != DNS_STATUS_PENDING)
-            return arena_printf(q->arena,
-                                "No floating address serves them, and Skep cannot change the DNS "
-                                "records of %s: %s",
-                                r->name, r->dns_detail);
-    }
-    return "Unless a load balancer is in front, run 'ctl cluster update --floating-address "
-           "ADDRESS', and send them there. Rented servers also need --floating-hook";
-}
-
 static void judge_entrance(struct judge *j, const struct part *part)
 {
     const struct entrances e = entrances_of(part->service->spec);
@@ -365,12 +292,10 @@ static void judge_entrance(struct judge *j, const struct part *part)
     bool served = node_is_down(j->node), by_dns = loss != NULL && loss->dns_follows;
 
     if (e.own && part->on_node > 0 && !part->ends)
-        SAY(j, HARM_REAL, "visitors fail, because ", compose_name(part->service->spec),
-            " publishes a port on that host itself", "Remove \"mode: host\" from the port");
+        note(j, EFFECT_OWN_PORT, compose_name(part->service->spec));
     if (part->on_node > 0 && !part->ends && task->n_networks == 1 &&
         strcmp(task->networks[0]->target, j->q->host_network) == 0)
-        SAY(j, HARM_WEAKER, "clients that reach ", compose_name(part->service->spec),
-            " on that host's network fail", "");
+        note(j, EFFECT_CLIENTS, "");
     if (loss == NULL || (!e.routes && !e.ports) || part->tasks == 0)
         return;
     for (size_t i = 0; i < loss->n_entrances; i++) {
@@ -383,27 +308,17 @@ static void judge_entrance(struct judge *j, const struct part *part)
                   (e.address == NULL || strcmp(e.address, n->address) == 0);
         if (n->fate == SKEP__LOST_ENTRANCE__FATE__STRANDED &&
             (n->hostname[0] == '\0' || strcmp(n->hostname, node_name(j->node)) == 0))
-            SAY(j, HARM_REAL, "visitors fail, because ", "",
-                n->by_hook ? "the hook fails to move the floating address"
-                           : "no other host can take the floating address",
-                "See 'ctl status' and 'ctl node ls'");
+            note(j, EFFECT_STRANDED, "");
         else if (n->by_hook && !j->leaderless && strcmp(n->hostname, node_name(j->node)) == 0)
-            SAY(j, HARM_NONE, "visitors fail until the hook has moved the floating address", "", "",
-                "");
+            note(j, EFFECT_PAUSE, "");
     }
     j->uses_dns |= by_dns && e.routes;
     if (!served && e.address != NULL)
-        SAY(j, HARM_REAL, "visitors may fail, because ", compose_name(part->service->spec),
-            " publishes a port on one host's address", "Remove the address from the port");
+        note(j, EFFECT_OWN_PORT, compose_name(part->service->spec));
     else if (!served && by_dns && e.routes && !j->leaderless)
-        SAY(j, HARM_NONE, "some visitors may fail until the DNS records' TTL has passed", "", "",
-            "");
-    else if (!served && j->q->behind_proxy)
-        SAY(j, HARM_WEAKER, "visitors fail unless the load balancer in front avoids it", "", "",
-            "");
+        note(j, EFFECT_PAUSE, "");
     else if (!served)
-        SAY(j, HARM_REAL, "visitors who use its address fail", "", "",
-            entrance_remedy(j->q, e.routes));
+        note(j, j->q->behind_proxy ? EFFECT_CLIENTS : EFFECT_VISITORS, "");
 }
 
 /* ---- one host ---- */
@@ -427,92 +342,64 @@ static bool matters_without_tasks(const struct judge *j)
     return has;
 }
 
-static void judge_service(struct judge *j, const struct part *part, bool missed)
+static void judge_service(struct judge *j, const struct part *part)
 {
     const Skep__PlanLoss *loss = j->loss.planned;
-    const char *room = loss != NULL ? "Let another host fit, or add one" : "";
-    const Skep__ServiceSpec *spec = part->service->spec;
-    const char *name = compose_name(spec);
-    const char *why =
-        arena_printf(j->q->arena, " until it returns, because no other host can run it%s%s",
-                     part->waits != NULL ? ": " : "", part->waits != NULL ? part->waits : "");
+    const char *name = compose_name(part->service->spec);
 
-    if (loss != NULL && text_list_has(loss->stranded_ids, loss->n_stranded_ids, part->service->id))
-        SAY(j, HARM_REAL, "", name, arena_printf(j->q->arena, " misses its schedule%s", why), room);
-    if (loss != NULL && loss->contested && is_wholly_on_node(part) && part->waits == NULL &&
-        service_reserves(spec))
-        SAY(j, HARM_REAL, "", name, " may find no room, because other services compete for it",
-            "Reserve less, or add a host");
-    if (judge_data(j, part))
+    if (is_missed(j, part)) {
+        note(j, part->ends ? EFFECT_DOWN : EFFECT_MINORITY, name);
+    } else if (part->ends) {
+        note(j, EFFECT_SPARED, name);
         return;
-    for (size_t i = 0; loss != NULL && i < loss->n_images; i++) {
-        if (strcmp(loss->images[i]->reference, spec->task->container->image) == 0)
-            room = "'ctl compose up -d' copies the image to a second host";
+    } else if (part->waits) {
+        note(j, EFFECT_FEWER, name);
     }
-    if (missed && !part->ends)
-        SAY(j, HARM_REAL, "too few members remain for a majority, because ", name, " runs there",
-            "Give each member a host of its own");
-    else if (missed && j->leaderless && part->waits == NULL)
-        SAY(j, HARM_REAL, "", name, " is down until it returns, for lack of managers", "");
-    else if (missed)
-        SAY(j, HARM_REAL, "", name, arena_printf(j->q->arena, " is down%s", why), room);
-    else if (part->waits != NULL)
-        SAY(j, HARM_WEAKER, "", name, arena_printf(j->q->arena, " lacks a replica%s", why), room);
+    if (loss != NULL &&
+        (text_list_has(loss->stranded_ids, loss->n_stranded_ids, part->service->id) ||
+         (loss->contested && is_wholly_on_node(part) && !part->waits &&
+          service_reserves(part->service->spec))))
+        note(j, EFFECT_NO_ROOM, name);
+    judge_data(j, part);
 }
 
 static void judge_host(struct judge *j)
 {
     const struct what_if_managers m = what_if_count_managers(&j->q->view.nodes, &j->loss);
+    const struct strings *of = j->effects.of;
     struct survival *s = &j->found;
-    struct strings missed = { 0 };
-    size_t spared = s->spared.count;
     bool only_members = true;
 
+    j->effects = (struct effects){ 0 };
     j->leaderless = m.total > 0 && m.remaining < m.needed;
     for (struct part *p = j->parts; p < j->parts + j->count; p++)
         p->ends |= j->leaderless && needs_leader(j, p);
-    for (const struct part *p = j->parts; p < j->parts + j->count; p++) {
-        only_members &= p->ends || p->on_node == 0;
-        if (is_missed(j, p))
-            strings_add(s->arena, &missed, compose_name(p->service->spec));
-        if (!p->ends || is_missed(j, p)) {
-            judge_service(j, p, is_missed(j, p));
-            continue;
-        }
-        strings_add(s->arena, &s->spared, compose_name(p->service->spec));
-        SAY(j, HARM_WEAKER, "", compose_name(p->service->spec), " is down until it returns",
-            "Try whether the services of the same image take its place");
-    }
+    for (const struct part *p = j->parts; p < j->parts + j->count; p++)
+        judge_service(j, p);
     for (const struct part *p = j->parts; p < j->parts + j->count; p++) {
         const struct entrances e = entrances_of(p->service->spec);
 
-        only_members &= !e.routes && !e.ports;
+        only_members &= (p->ends || p->on_node == 0) && !e.routes && !e.ports;
         judge_entrance(j, p);
-        if (missed.count == 0 && needs_registry(j, p))
+        if (of[EFFECT_DOWN].count + of[EFFECT_MINORITY].count == 0 && needs_registry(j, p))
             strings_add(s->arena, p->service->spec->never_pulls ? &s->unpulled : &s->pulled,
                         compose_name(p->service->spec));
     }
     /* Members stand in for each other without the managers. */
-    if (j->leaderless)
-        SAY(j, only_members && s->spared.count > spared ? HARM_WEAKER : HARM_REAL,
-            "the managers lose their majority, so nothing is replaced or fails over until it "
-            "returns",
-            "", "",
-            m.total >= MAJORITY_MIN ? "Start the managers that 'ctl node ls' shows as unreachable"
-                                    : "Make three hosts managers, with 'ctl node promote NODE'");
-    if (missed.count > 0) {
-        s->spared.count = spared;
-        survival_add_needed(s, node_name(j->node), missed);
-    }
+    if (j->leaderless && !(only_members && of[EFFECT_SPARED].count > 0))
+        note(j, EFFECT_LEADERLESS, "");
+    survival_add(s, node_name(j->node), &j->effects);
 }
 
 struct strings needed_hosts_describe(const struct needed_hosts *q)
 {
-    struct judge j = {
-        .q = q,
-        .found = { .arena = q->arena, .project = q->project, .alone = q->view.nodes.count == 1 },
-        .parts = arena_array(q->arena, q->view.services.count + 1, sizeof(struct part))
-    };
+    struct judge j = { .q = q,
+                       .found = { .arena = q->arena,
+                                  .project = q->project,
+                                  .at_terminal = q->at_terminal,
+                                  .may_ask = q->may_ask },
+                       .parts =
+                           arena_array(q->arena, q->view.services.count + 1, sizeof(struct part)) };
     bool runs = false;
     int rc = 0;
 
@@ -522,14 +409,13 @@ struct strings needed_hosts_describe(const struct needed_hosts *q)
         bool has_tasks = find_parts(&j);
 
         runs |= has_tasks;
-        if (rc == 0 && !j.found.alone && (has_tasks || matters_without_tasks(&j)))
+        if (rc == 0 && q->view.nodes.count > 1 && (has_tasks || matters_without_tasks(&j)))
             rc = take_plan(&j);
         if (rc == 0)
             judge_host(&j);
     }
-    j.found.unknown = rc < 0 || (j.found.partial && j.found.worst != HARM_REAL);
-    return runs && rc != -ERR_CANCELED ? survival_lines(&j.found, q->at_terminal)
-                                       : (struct strings){ 0 };
+    j.found.unknown = rc < 0;
+    return runs && rc != -ERR_CANCELED ? survival_lines(&j.found) : (struct strings){ 0 };
 }
 
 /* ---- asking ---- */
@@ -571,14 +457,14 @@ void needed_hosts_tell(struct ctl *c, const char *project)
                               .plan = ask_leader,
                               .ctx = &asker,
                               .host_network = "host",
-                              .at_terminal = c->err_terminal != NULL };
+                              .at_terminal = c->err_terminal != NULL,
+                              .may_ask = !role_is_deployer(c->client) };
     Skep__Object *host = NULL;
     Skep__Cluster *cluster = NULL;
     struct err e = { 0 };
 
     asker.services = &q.view.services;
-    if (!role_is_deployer(c->client) &&
-        object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, "host", &host, &e) == 0)
+    if (q.may_ask && object_get(ctl_context(c), SKEP__KIND__KIND_NETWORK, "host", &host, &e) == 0)
         q.host_network = host->network->id;
     q.behind_proxy = cluster_get(ctl_context(c), &cluster, &e) == 0 &&
                      cluster->spec->https != NULL && cluster->spec->https->n_trusted_proxies > 0;
@@ -586,11 +472,6 @@ void needed_hosts_tell(struct ctl *c, const char *project)
         compose_tasks(ctl_context(c), &q.view.services, &q.tasks, &e) < 0 ||
         volume_view_read(ctl_context(c), &q.view, &q.volumes, &e) < 0)
         return;
-    for (size_t i = 0; q.routes == NULL && i < q.view.services.count; i++) {
-        if (q.view.services.items[i]->service->spec->https != NULL &&
-            route_list_get(ctl_context(c), &q.routes, &e) < 0)
-            break;
-    }
     const struct strings lines = needed_hosts_describe(&q);
 
     (void)fflush(c->out);

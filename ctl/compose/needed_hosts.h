@@ -1,10 +1,9 @@
 /* Says what the loss of each host would do to a project. The leader plans each loss, as for `node
- * what-if`; this file judges what would be left of the services, their data and their entrance. */
+ * what-if`; this file picks what concerns the project. It names effects, and gives no advice. */
 #ifndef SKEP_CTL_COMPOSE_NEEDED_HOSTS_H
 #define SKEP_CTL_COMPOSE_NEEDED_HOSTS_H
 
 #include "ctl/compose/deployed.h"
-#include "ctl/ops/routes.h"
 #include "ctl/ops/volume_view.h"
 #include "proto/plan.pb-c.h"
 
@@ -19,9 +18,9 @@ struct needed_hosts {
     needed_hosts_plan_fn *plan;
     void *ctx;
     bool at_terminal;
-    const char *host_network;              /* its id */
-    bool behind_proxy;                     /* the cluster trusts an outer proxy or load balancer */
-    const Skep__RouteListResponse *routes; /* may be NULL */
+    const char *host_network; /* its id */
+    bool behind_proxy;        /* the cluster trusts an outer proxy or load balancer */
+    bool may_ask;             /* the user may run `node what-if` */
 };
 
 /* Returns the lines; none if nothing of the project runs, or after Ctrl-C. */

@@ -2,12 +2,34 @@
 
 #include <string.h>
 
-enum { NAMES_MAX = 5, LINES_MAX = 8 };
+enum { NAMES_MAX = 5, LINES_MAX = 8, TERMINAL_EFFECTS_MAX = 2 };
 
+/* Each follows the names of what it concerns. */
+static const char *const texts[] = {
+    [EFFECT_DOWN] = " will be down",
+    [EFFECT_MINORITY] = " will leave too few members for a majority",
+    [EFFECT_UNREACHABLE] = " will be out of reach",
+    [EFFECT_LOSES_WRITES] = " will lose the writes since the last standby copy",
+    [EFFECT_STARTS_EMPTY] = " will stay behind, and tasks will go on without that data",
+    [EFFECT_NO_FAILOVER] = " may not fail over",
+    [EFFECT_LEADERLESS] = "the managers will lose their majority",
+    [EFFECT_NO_ROOM] = " may find no host to run on",
+    [EFFECT_OWN_PORT] = " may lose a port that is tied to one host",
+    [EFFECT_STRANDED] = "the floating address will reach no other host",
+    [EFFECT_VISITORS] = "visitors who use its address will fail",
+    [EFFECT_SPARED] = " will be down, and services of the same image will go on",
+    [EFFECT_LATE] = " will wait for a copy to a third host",
+    [EFFECT_OWN_DATA] = " on that host will be out of reach",
+    [EFFECT_FEWER] = " will lack a replica",
+    [EFFECT_CLIENTS] = "clients will fail unless they avoid its address",
+    [EFFECT_PAUSE] = "some visitors will fail until they are sent to another host",
+};
+
+/* Hosts with the same consequences share a line. */
 struct survival_line {
-    const char *host, *text;
-    struct consequence c;
-    struct strings services;
+    struct strings hosts;
+    const char *text;
+    enum effect worst;
 };
 
 static const char *listed(struct arena *a, struct strings names, const char *separator)
@@ -23,63 +45,34 @@ static const char *listed(struct arena *a, struct strings names, const char *sep
                     : text;
 }
 
-void survival_add(struct survival *s, const char *host, struct consequence c)
+void survival_add(struct survival *s, const char *host, const struct effects *e)
 {
     struct arena *a = s->arena;
-    struct survival_line *l = NULL;
+    struct strings said = { 0 }, missed = { 0 };
+    struct survival_line line = { .worst = EFFECT_NONE };
 
-    for (size_t i = 0; i < s->line_count; i++) {
-        const struct consequence *had = &s->lines[i]->c;
-
-        if (strcmp(s->lines[i]->host, host) == 0 && strcmp(had->before, c.before) == 0 &&
-            strcmp(had->after, c.after) == 0 && strcmp(had->remedy, c.remedy) == 0)
-            l = s->lines[i];
+    for (enum effect i = 0; i < EFFECT_NONE; i++) {
+        if (e->of[i].count > 0 && (!s->at_terminal || said.count < TERMINAL_EFFECTS_MAX))
+            strings_add(a, &said, arena_printf(a, "%s%s", listed(a, e->of[i], ", "), texts[i]));
+        line.worst = e->of[i].count > 0 ? MIN(line.worst, i) : line.worst;
+        for (size_t k = 0; i <= EFFECT_MINORITY && k < e->of[i].count; k++)
+            strings_add(a, &missed, e->of[i].items[k]);
     }
-    if (l == NULL) {
-        l = arena_dup(a, &(struct survival_line){ .host = host, .c = c }, sizeof(*l));
-        LIST_ADD(a, s->line_count, s->lines, l);
-    }
-    strings_add_once(a, &l->services, c.service);
-    l->text = arena_printf(a, "%s%s%s%s.%s%s%s", c.before, l->services.count > 1 ? "each of " : "",
-                           listed(a, l->services, ", "), c.after, c.remedy[0] != '\0' ? " " : "",
-                           c.remedy, c.remedy[0] != '\0' ? "." : "");
-    s->worst = MAX(s->worst, c.harm);
-    if (c.harm == HARM_REAL)
-        strings_add_once(a, &s->harmful, host);
-}
-
-void survival_add_needed(struct survival *s, const char *host, struct strings services)
-{
-    strings_add(s->arena, &s->needed,
-                arena_printf(s->arena, "%s (%s)", host, listed(s->arena, services, ", ")));
+    if (missed.count > 0)
+        strings_add(a, &s->needed, arena_printf(a, "%s (%s)", host, listed(a, missed, ", ")));
     strings_sort(&s->needed);
-}
+    for (size_t i = 0; missed.count == 0 && i < e->of[EFFECT_SPARED].count; i++)
+        strings_add(a, &s->spared, e->of[EFFECT_SPARED].items[i]);
+    if (line.worst < EFFECT_SPARED)
+        strings_add(a, &s->harmful, host);
+    line.text = strings_join(a, &said, "; ");
+    size_t at = 0;
 
-/* Hosts with the same consequence share a line. */
-static struct strings consequences(const struct survival *s)
-{
-    struct arena *a = s->arena;
-    struct strings texts = { 0 }, lines = { 0 };
-
-    for (int harm = HARM_REAL; harm >= HARM_NONE; harm--) {
-        for (size_t i = 0; i < s->line_count && texts.count <= LINES_MAX; i++) {
-            if ((int)s->lines[i]->c.harm == harm)
-                strings_add_once(a, &texts, s->lines[i]->text);
-        }
-    }
-    for (size_t i = 0; i < MIN(texts.count, (size_t)LINES_MAX); i++) {
-        struct strings hosts = { 0 };
-
-        for (size_t k = 0; k < s->line_count; k++) {
-            if (strcmp(s->lines[k]->text, texts.items[i]) == 0)
-                strings_add(a, &hosts, s->lines[k]->host);
-        }
-        strings_add(a, &lines,
-                    arena_printf(a, "If %s fails, %s", listed(a, hosts, " or "), texts.items[i]));
-    }
-    if (texts.count > LINES_MAX)
-        strings_add(a, &lines, "There is more; an admin can ask 'ctl node what-if NODE'.");
-    return lines;
+    while (at < s->line_count && strcmp(s->lines[at]->text, line.text) != 0)
+        at++;
+    if (at == s->line_count)
+        LIST_ADD(a, s->line_count, s->lines, arena_dup(a, &line, sizeof(line)));
+    strings_add(a, &s->lines[at]->hosts, host);
 }
 
 /* Returns what a promise rests on and Skep cannot know, after `joint`; or "". */
@@ -104,15 +97,15 @@ static const char *conditions(const struct survival *s, const char *joint)
                          : "";
 }
 
-static const char *last_line(const struct survival *s, bool at_terminal)
+static const char *last_line(const struct survival *s, bool unknown)
 {
     struct arena *a = s->arena;
 
-    if (s->unknown)
+    if (unknown)
         return arena_printf(a,
                             "It is not known which hosts project %s %s; an admin can ask "
                             "'ctl node what-if NODE'.",
-                            s->project, at_terminal ? "depends on" : "cannot lose");
+                            s->project, s->at_terminal ? "depends on" : "cannot lose");
     if (s->needed.count > 0)
         return arena_printf(
             a, "Project %s cannot lose %s%s.", s->project, strings_join(a, &s->needed, " or "),
@@ -123,24 +116,50 @@ static const char *last_line(const struct survival *s, bool at_terminal)
         return arena_printf(a, "Project %s cannot lose %s without harm.", s->project,
                             listed(a, s->harmful, " or "));
     return arena_printf(a, "Project %s %s%s.", s->project,
-                        at_terminal ? "survives the loss of any host" : "can lose any one host",
+                        s->at_terminal ? "survives the loss of any host" : "can lose any one host",
                         conditions(s, ","));
 }
 
-struct strings survival_lines(const struct survival *s, bool at_terminal)
+/* Leads from the worst line to the rest. */
+static const char *pointer(const struct survival *s, const struct survival_line *worst)
 {
+    struct arena *a = s->arena;
+    struct strings others = { 0 };
+
+    for (size_t i = 0; i < s->harmful.count; i++) {
+        if (!strings_has(&worst->hosts, s->harmful.items[i]))
+            strings_add(a, &others, s->harmful.items[i]);
+    }
+    return arena_printf(a, "%s 'ctl node what-if %s'%s%s.", s->may_ask ? "See" : "An admin can ask",
+                        worst->hosts.items[0], others.count > 0 ? ", and the same for " : "",
+                        listed(a, others, ", "));
+}
+
+struct strings survival_lines(const struct survival *s)
+{
+    struct arena *a = s->arena;
+    const bool unknown = s->unknown || (s->partial && s->harmful.count == 0);
+    const struct survival_line *worst = NULL;
     struct strings lines = { 0 };
 
-    if (s->alone && s->harmful.count > 0)
-        strings_add(
-            s->arena, &lines,
-            arena_printf(s->arena,
-                         "If %s fails, %s is down until it returns, because the cluster has "
-                         "no other host. Add two with 'ctl cluster add USER@HOST'.",
-                         s->harmful.items[0], s->project));
-    else
-        lines = consequences(s);
-    if (!at_terminal || s->unknown || s->worst == HARM_NONE)
-        strings_add(s->arena, &lines, last_line(s, at_terminal));
+    for (enum effect e = 0; e < EFFECT_NONE; e++) {
+        for (size_t i = 0; i < s->line_count; i++) {
+            const struct survival_line *l = s->lines[i];
+
+            if (l->worst != e || lines.count == (s->at_terminal ? 1 : LINES_MAX))
+                continue;
+            worst = worst != NULL ? worst : l;
+            strings_add(a, &lines,
+                        arena_printf(a, "If %s fails, %s.", listed(a, l->hosts, " or "), l->text));
+        }
+    }
+    const bool concludes =
+        !s->at_terminal || unknown || worst == NULL || worst->worst == EFFECT_PAUSE;
+
+    strings_add(a, &lines, concludes ? last_line(s, unknown) : pointer(s, worst));
+    if (s->at_terminal) {
+        lines.items[0] = strings_join(a, &lines, " ");
+        lines.count = 1;
+    }
     return lines;
 }

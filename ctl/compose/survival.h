@@ -4,37 +4,54 @@
 
 #include "ctl/parse/parse.h"
 
-enum harm {
-    HARM_NONE,
-    HARM_WEAKER, /* the project goes on, but not all of it is replaced */
-    HARM_REAL,   /* it costs a service, data or visitors */
+/* The worst comes first. */
+enum effect {
+    /* These cost a service, data or visitors. */
+    EFFECT_DOWN,
+    EFFECT_MINORITY,
+    EFFECT_UNREACHABLE,
+    EFFECT_LOSES_WRITES,
+    EFFECT_STARTS_EMPTY,
+    EFFECT_NO_FAILOVER,
+    EFFECT_LEADERLESS,
+    EFFECT_NO_ROOM,
+    EFFECT_OWN_PORT,
+    EFFECT_STRANDED,
+    EFFECT_VISITORS,
+    /* The project goes on, but not all of it is replaced. */
+    EFFECT_SPARED,
+    EFFECT_LATE,
+    EFFECT_OWN_DATA,
+    EFFECT_FEWER,
+    EFFECT_CLIENTS,
+    /* The project survives. */
+    EFFECT_PAUSE,
+    EFFECT_NONE,
 };
 
-/* Reads "If HOST fails, BEFORE SERVICE AFTER. REMEDY." */
-struct consequence {
-    enum harm harm;
-    const char *before, *service, *after, *remedy; /* service and remedy may be "" */
+/* The services, volumes or paths that each effect of one host's loss concerns. */
+struct effects {
+    struct strings of[EFFECT_NONE];
 };
 
 struct survival {
     struct arena *arena;
     const char *project;
-    bool alone, unknown; /* the cluster has one host; not every loss could be judged */
+    bool at_terminal, may_ask; /* may_ask: the user may run `node what-if` */
+    bool unknown;              /* not every loss could be judged */
     bool partial; /* a task has no working node, or the leader is too old to tell of the data */
-    struct strings spared;   /* services that may end, because their siblings go on */
     struct strings pulled;   /* services that move only if a registry supplies their image */
     struct strings unpulled; /* those that may ask no registry for it */
     /* Private: */
     struct survival_line **lines;
     size_t line_count;
     struct strings needed, harmful; /* hosts */
-    enum harm worst;
+    struct strings spared;          /* services that may end, because their siblings go on */
 };
 
-void survival_add(struct survival *s, const char *host, struct consequence c);
-/* Notes the services that would have no task without the host. Each needs a consequence too. */
-void survival_add_needed(struct survival *s, const char *host, struct strings services);
-/* Scripts read the last line, so without a terminal it keeps the wording of 0.5.0. */
-struct strings survival_lines(const struct survival *s, bool at_terminal);
+void survival_add(struct survival *s, const char *host, const struct effects *e);
+/* Returns one line for a terminal. Scripts get all, and read the last, which keeps the wording of
+ * 0.5.0. */
+struct strings survival_lines(const struct survival *s);
 
 #endif

@@ -43,7 +43,7 @@ says "up ties the user of host-gateway" "app is bound to m1: it uses host-gatewa
 same "it reaches the host's server" hello "$(inside app 'wget -qO- http://host.docker.internal:7403/')"
 lab exec m1 kill "$server"
 says "the image's volume lies on the same host, which is the only one needed" "^Project site cannot lose m1 \(app, db\)\.$" last_line up -d
-says "up says what would happen, and the remedy" "^If m1 fails, site is down until it returns, because db has its only copy there\. Add " compose up -d
+says "up says what would happen" "^If m1 fails, app, db will be down; volume .* will be out of reach" compose up -d
 check "a container writes a lock" inside notes 'mkdir -p /run/app && echo 1 >/run/app/lock'
 says_not "what-if does not count it" "site_notes.1 on" ctl node what-if "$(node_of notes)"
 check "a container writes outside its volumes" inside notes 'dd if=/dev/zero of=/state bs=1k count=3000'

@@ -1,5 +1,5 @@
 #!/bin/bash
-# `up` promises that a project survives only when it does: its remedies are followed, and then the host is lost.
+# `up` promises that a project survives only when it does: what it misses is added, and then the host is lost.
 # lab: -m 3 -w 0
 # failover: yes
 # seconds: 60
@@ -12,23 +12,23 @@ project() { echo "{services: {web: {image: busybox, init: true, command: httpd -
 dir=/run/survival/site
 
 project 'volumes: ["data:/data"]'
-says "the only copy is named" "site is down until it returns, because web has its only copy there" at_terminal
+says "the only copy is named" "web will be down; volume site_data will be out of reach" at_terminal
 says "a release says what it gives up" "no further backups" ctl volume release site_data
-says "the released volume still counts" "web starts elsewhere with an empty volume" at_terminal
-check "the advice is followed" compose restart -t 0
-says "the volume is claimed again" "web has its only copy there" at_terminal
+says "the released volume still counts" "volume site_data will stay behind" at_terminal
+check "a restart claims it" compose restart -t 0
+says "the volume is claimed again" "site_data will be out of reach" at_terminal
 check "the project is removed" compose down -v -t 0
 
 project 'volumes: ["data:/data"], deploy: {mode: global}'
-says "a global service's data counts" "what web keeps there is out of reach" at_terminal
+says "a global service's data counts" "volume site_data on that host will be out of reach" at_terminal
 check "the global service is removed" compose down -v -t 0
 
 project 'network_mode: host, deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}'
-says "the host's network is no entrance" "clients that reach web on that host's network fail" at_terminal
+says "the host's network is no entrance" "clients will fail unless they avoid its address" at_terminal
 check "the project is removed again" compose down -t 0
 
 project 'ports: ["8080:8080"]'
-says "visitors need an entrance" "If m1 or m2 or m3 fails, visitors who use its address fail" at_terminal
+says "visitors need an entrance" "If m1 or m2 or m3 fails, visitors who use its address will fail" at_terminal
 says_not "a script gets no promise either" "can lose any" compose up -d
 check "the cluster is told of a load balancer" ctl cluster update --https-trusted-proxy 10.77.0.99
 says "a script keeps its sentence" "^Project site can lose any one host" compose up -d

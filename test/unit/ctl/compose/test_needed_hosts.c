@@ -12,9 +12,8 @@
 
 static struct arena arena;
 static struct objects mirrors;
-static const char *shown;
+static const char *shown, *piped;
 static const char *entrances; /* assignments to each plan's loss */
-static Skep__RouteListResponse *routes;
 static bool old_leader, engines_down;
 static unsigned managers; /* one bit for each node */
 
@@ -23,7 +22,6 @@ static void teardown_all(void)
     teardown();
     managers = 0;
     entrances = NULL;
-    routes = NULL;
     old_leader = engines_down = false;
     mirrors = (struct objects){ 0 };
     arena_deinit(&arena);
@@ -110,12 +108,14 @@ static const char *describe(bool omits_loss)
                               true,
                               "host",
                               false,
-                              routes };
+                              true };
     struct strings lines = needed_hosts_describe(&q);
 
+    ck_assert_uint_le(lines.count, 1);
     shown = strings_join(&arena, &lines, "\n");
     q.at_terminal = false;
     lines = needed_hosts_describe(&q);
+    piped = strings_join(&arena, &lines, "\n");
     const char *last = lines.count > 0 ? lines.items[lines.count - 1] : NULL;
 
     if (strstr(shown, "survives") != NULL)
@@ -132,14 +132,15 @@ TEST(only_hosts_whose_services_would_wait_are_named)
     add("web", "web", ON "n2");
     add("copied", "copied", DATA "copied volume_standby=5s" FAILOVER ON "n3");
     ck_assert_str_eq(describe(true), "Project app cannot lose n3 without harm.");
-    contains(shown, "If n3 fails, copied goes on from its standby copy, and loses the writes");
+    contains(shown, "If n3 fails, volume copied will lose the writes");
     add("db", "db", DATA "rows" ON "n0");
     add("dump", "db", ON "n1");
     add("shell", "db", ON "n2");
     add("queue", "queue", DATA "messages" ON "n1");
     ck_assert_str_eq(describe(true), "Project app cannot lose n0 (db) or n1 (queue).");
-    contains(shown,
-             "If n0 fails, app is down until it returns, because db has its only copy there. Add ");
+    ck_assert_str_eq(shown, "If n0 fails, db will be down; volume rows will be out of reach. See "
+                            "'ctl node what-if n0', and the same for n1, n3.");
+    contains(piped, "If n1 fails, queue will be down; volume messages will be out of reach.\n");
     contains(describe(false), "It is not known which hosts project app cannot lose");
 }
 
@@ -236,22 +237,24 @@ static const struct {
     const char *shown, *last;
 } stateless[] = {
     { TWO, NULL, 7, SURVIVES, "can lose any one host." },
-    { TWO, NULL, 8, "If n3 fails, the managers lose their majority", "cannot lose n3 without" },
-    { TWO, NULL, 3, "If n0 or n1 fails, the managers lose", "cannot lose n0 or n1 without" },
-    { TWO " task.stop_after_disconnect=60s", NULL, 8, "web is down", "cannot lose n3 (web)." },
-    { PORT, NULL, 7, "or n3 fails, visitors who use its address fail", "without harm" },
+    { TWO, NULL, 8, "If n3 fails, the managers will lose their majority",
+      "cannot lose n3 without" },
+    { TWO, NULL, 3, "If n0 or n1 fails, the managers will lose", "cannot lose n0 or n1 without" },
+    { TWO " task.stop_after_disconnect=60s", NULL, 8, "web will be down", "cannot lose n3 (web)." },
+    { PORT, NULL, 7, "or n3 fails, visitors who use its address will fail", "without harm" },
     { PORT, FLOATS "MOVES", 7, SURVIVES, "can lose" },
     { PORT, FLOATS "MOVES entrances[0].address=fd00::9", 7, "use its address", "without harm" },
-    { PORT, FLOATS "STRANDED", 7, "If n0 fails, visitors fail, because no other",
+    { PORT, FLOATS "STRANDED", 7, "If n0 fails, the floating address will reach no",
       "lose n0 without" },
-    { PORT, FLOATS "STRANDED entrances[0].by_hook=true", 7, "hook fails", "lose n0 without" },
+    { PORT, FLOATS "STRANDED entrances[0].by_hook=true", 7, "will reach no other",
+      "lose n0 without" },
     { PORT, "dns_follows=true", 7, "use its address", "without harm" },
     { PORT " endpoint.ports[0].host_ip=127.0.0.1", NULL, 7, SURVIVES, "can lose" },
-    { PORT " endpoint.ports[0].host_ip=10.0.0.1", FLOATS "MOVES", 7, "one host's address",
+    { PORT " endpoint.ports[0].host_ip=10.0.0.1", FLOATS "MOVES", 7, "tied to one host",
       "without harm" },
-    { PORT " endpoint.ports[0].publish_mode=PUBLISH_HOST", FLOATS "MOVES", 7, "mode: host",
+    { PORT " endpoint.ports[0].publish_mode=PUBLISH_HOST", FLOATS "MOVES", 7, "tied to one host",
       "without harm" },
-    { "replicated.replicas=4 task.placement.max_replicas=1", NULL, 7, "web lacks a replica",
+    { "replicated.replicas=4 task.placement.max_replicas=1", NULL, 7, "web will lack a replica",
       "can lose" },
 };
 
@@ -285,7 +288,7 @@ TEST(the_data_of_a_stopped_service_counts)
     run_ms(20 * 1000);
     ck_assert_int_eq(world_service_run(w, "db", true), 0);
     contains(describe(true), "cannot lose n3 without harm");
-    contains(shown, "some data of app is out of reach until it returns, because db has its only");
+    contains(shown, "If n3 fails, volume rows will be out of reach.");
 }
 
 TEST(members_with_a_lease_all_stop_without_managers)
@@ -313,18 +316,18 @@ TEST_LOOP(dns_records_serve_routes, 0, 2)
     contains(describe(true), "without harm");
     entrances = _i == 0 ? "dns_follows=true" : "entrances[0].fate=DNS_FOLLOWS";
     contains(describe(true), "can lose any one host");
-    contains(shown, "TTL has passed.\n" SURVIVES);
+    contains(shown, "are sent to another host. " SURVIVES);
 }
 
-TEST(a_name_whose_records_do_not_follow_is_named)
+TEST(a_volume_is_named_once_for_all_its_users)
 {
-    world_use_allocator(w);
-    add("web", "web", TWO " https.routes[0]=a.test:80");
-    routes = MESSAGE_NEW(&arena, route_list_response);
-    spec_set_all(&routes->base, &arena,
-                 "routes[0].dns=kept routes[1].name=b.test routes[1].dns=foreign");
-    contains(describe(true), "without harm");
-    contains(shown, "DNS records of b.test");
+    add("web", "web", DATA "uploads" ON "n0");
+    add("cron", "cron", DATA "uploads" ON "n0");
+    run_ms(20 * 1000);
+    ck_assert_int_eq(world_service_run(w, "cron", true), 0);
+    ck_assert_str_eq(describe(true), "Project app cannot lose n0 (web).");
+    ck_assert_str_eq(shown, "If n0 fails, web will be down; volume uploads will be out of reach. "
+                            "See 'ctl node what-if n0'.");
 }
 
 TEST(a_scheduled_job_needs_a_host_too)
@@ -336,7 +339,7 @@ TEST(a_scheduled_job_needs_a_host_too)
         "schedule.expression=@yearly replicated_job.max_concurrent=1 "
         "task.placement.constraints[0].key=node.hostname task.placement.constraints[0].value=n3");
     contains(describe(true), "cannot lose n3 without harm");
-    contains(shown, "job misses its schedule");
+    contains(shown, "job may find no host");
 }
 
 #define RESERVES " task.resources.reservations.memory_bytes=1GiB"
@@ -349,7 +352,7 @@ TEST_LOOP(room_for_one_of_two_is_promised_to_neither, 0, 2)
     add("web", "web", ON "n0" RESERVES);
     add("api", "api", _i == 0 ? ON "n0" RESERVES : DATA "rows" ON "n0" RESERVES);
     contains(describe(true), "cannot lose n0");
-    ck_assert_msg((strstr(shown, "may find no room") != NULL) == (_i == 0), "%s", shown);
+    ck_assert_msg((strstr(piped, "may find no host") != NULL) == (_i == 0), "%s", piped);
 }
 
 TEST_LOOP(a_scheduled_job_counts_on_no_drained_host_and_no_room_that_others_take, 0, 2)
@@ -360,5 +363,5 @@ TEST_LOOP(a_scheduled_job_counts_on_no_drained_host_and_no_room_that_others_take
     add("job", "job", "schedule.expression=@yearly replicated_job.max_concurrent=1" RESERVES);
     world_node_availability(w, "n1", _i == 0 ? ACTIVE : DRAIN);
     contains(describe(true), "cannot lose n0");
-    contains(shown, "job misses its schedule");
+    contains(shown, "job may find no host");
 }

@@ -115,7 +115,7 @@ TEST_LOOP(up_prints_the_fate, 0, data_situation_count)
     struct needed_hosts q = { &f.arena,  "shop",      { ALL(NODE), ALL(SERVICE), ALL(MIRROR) },
                               ALL(TASK), ALL(VOLUME), plan,
                               NULL,      true,        "host",
-                              false,     NULL };
+                              false,     true };
     struct strings lines = needed_hosts_describe(&q);
     bool survives = s->up != NULL && strcmp(s->up, "survives") == 0;
 
