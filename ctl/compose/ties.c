@@ -92,7 +92,7 @@ static int place_external(const struct project *p, const struct binds_cluster *c
 {
     struct ctl *c = p->ctl;
     const char *name = value_get_text(volume->value, "name");
-    struct strings holders = { 0 };
+    struct strings holders = { 0 }, others = { 0 };
     bool local = false, seen = false;
 
     for (size_t i = 0; i < cluster->volumes->count; i++) {
@@ -120,9 +120,12 @@ static int place_external(const struct project *p, const struct binds_cluster *c
         if (strings_has(&holders, n->id))
             continue;
         binds_constrain(&c->arena, spec, "node.id", n->id)->not_equal = true;
-        (void)fprintf(c->err, "%s stays off %s, which lacks the external volume %s\n",
-                      compose_name(spec), node_name(n), name);
+        strings_add(&c->arena, &others, node_name(n));
     }
+    if (others.count > 0)
+        (void)fprintf(heading_note(c), "%s stays off %s, which lack%s the external volume %s\n",
+                      compose_name(spec), strings_join(&c->arena, &others, ", "),
+                      others.count == 1 ? "s" : "", name);
     return 0;
 }
 
@@ -171,7 +174,7 @@ static void tell_of_replicas(struct ctl *c, const struct binds_cluster *cluster,
             claimed++;
     }
     if (!compose_shares_volume(spec, m))
-        (void)fprintf(c->err,
+        (void)fprintf(heading_note(c),
                       "The replicas of %s see different files in the volume %s on each host\n",
                       compose_name(spec), m->source);
     else if (claimed > 1)
@@ -209,7 +212,7 @@ void ties_tell_anonymous(struct ctl *c, const Skep__ServiceSpec *spec, const cha
     if (tied || spec->mirror != NULL || !service_has_one_replica(spec) ||
         spec->volume_policy != SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET)
         return;
-    (void)fprintf(c->err,
+    (void)fprintf(heading_note(c),
                   "%s keeps %s in an anonymous volume, and waits for it if its host is lost; if it "
                   "is only a cache, give the service \"x-skep: {volume_policy: fresh}\"\n",
                   compose_name(spec), terminal_line(&c->arena, target));

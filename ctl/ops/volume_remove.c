@@ -181,6 +181,7 @@ void volume_tell_kept(struct context *c, const char *stack, const struct objects
 {
     const Skep__VolumeCopy *first = NULL, *added = NULL;
     char at[TEXT_TIME_MAX], until[TEXT_TIME_MAX];
+    struct strings names = { 0 };
     struct objects all;
 
     if (stack[0] == '\0' || volume_list(c, &all, &(struct err){ 0 }) < 0)
@@ -193,6 +194,7 @@ void volume_tell_kept(struct context *c, const char *stack, const struct objects
                 strcmp(copy->deletion->stack, stack) != 0)
                 continue;
             keep_earlier(&first, copy);
+            strings_add_once(c->arena, &names, all.items[i]->volume->spec->annotations->name);
             if (!was_there(before, copy))
                 keep_earlier(&added, copy);
         }
@@ -201,9 +203,9 @@ void volume_tell_kept(struct context *c, const char *stack, const struct objects
         (void)fprintf(
             out,
             "The data that was removed at %s stays until %s. An admin can bring it back:\n  ctl "
-            "volume undelete %s\nThat sets aside newer data of the volumes that 'ctl volume "
-            "ls --deleted' names.\n",
-            deleted_time(at, first->taken_at), deleted_time(until, first->kept_until), stack);
+            "volume undelete %s\nThat sets aside newer data of %s.\n",
+            deleted_time(at, first->taken_at), deleted_time(until, first->kept_until), stack,
+            strings_join(c->arena, &names, ", "));
     if (added != NULL && added != first)
         (void)fprintf(out,
                       "What was removed now stays until %s. To bring back only that:\n  ctl volume "

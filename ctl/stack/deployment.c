@@ -135,9 +135,12 @@ int deployment_protect(const struct deployment *d, struct err *e)
     Skep__ProjectProtectRequest body = SKEP__PROJECT_PROTECT_REQUEST__INIT;
     const Skep__ProjectGetResponse *now = NULL;
     struct objects volumes;
+    bool creates = false;
 
+    for (size_t i = 0; i < d->plan.services.count; i++)
+        creates |= deployment_find(d, d->plan.services.items[i]->annotations->name) == NULL;
     /* After `down -v`, the project would start empty without a word about its data. */
-    if (d->protects && volume_list(ctl_context(c), &volumes, &(struct err){ 0 }) == 0)
+    if (d->protects && creates && volume_list(ctl_context(c), &volumes, &(struct err){ 0 }) == 0)
         volume_tell_kept(ctl_context(c), d->plan.stack.name, &volumes, c->out);
     body.name = (char *)d->plan.stack.name;
     body.protect = d->protects;

@@ -31,13 +31,14 @@ says "the removal names the way back" "ctl volume undelete shop" remove
 says "the data is listed" "shop_data +shop" ctl volume ls --deleted
 check "it is no problem" no_problem
 check "a prune" ctl volume prune --force --anonymous
-check "up on new volumes" up || finish
+says "up on new volumes names the former ones" "newer data of .*shop_data" up || finish
+says_not "the next up does not" "undelete" up
 check "newer data" write newer || finish
-says "undelete under a running task" "shop_data is back" ctl volume undelete shop
+says "undelete under a running task" "^Replaced data is set aside" ctl volume undelete shop
 eventually 30 "the task has the real data" has real
 check "down" compose down --yes -v
 refuses "an early end needs a yes" "--yes" ctl volume prune --force --deleted
-says "undelete while the project is down" "shop_data is back" ctl volume undelete shop
+says "undelete while the project is down replaces nothing" "^If the project is down" ctl volume undelete shop
 check "up again" up
 eventually 30 "the task has the real data again" has real
 check "down without volumes" compose down --yes

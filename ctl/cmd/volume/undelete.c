@@ -12,6 +12,8 @@ enum { LOOK_MS = 250 };
 struct follower {
     struct ctl *c;
     struct strings copies, ended; /* IDs of deleted data, and of operations that are no news */
+    struct strings filled;        /* names of the volumes that had data */
+    bool replaced;
     int status;
 };
 
@@ -30,6 +32,7 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         if (op == NULL || !strings_has(&f->copies, op->copy_id) || strings_has(&f->ended, op->id))
             continue;
         strings_add(&f->c->arena, &f->ended, arena_strdup(&f->c->arena, op->id));
+        f->replaced |= strings_has(&f->filled, v->spec->annotations->name);
         if (op->error[0] != '\0')
             f->status =
                 ctl_fail(f->c, "volume %s is not back: %s", v->spec->annotations->name, op->error);
@@ -63,6 +66,8 @@ static int volume_undelete(struct ctl *c)
                 strcmp(v->copies[k]->deletion->stack, flags_arg(c->flags, 0)) == 0)
                 strings_add(&c->arena, &f.copies, v->copies[k]->id);
         }
+        if (!volume_is_missing(v))
+            strings_add(&c->arena, &f.filled, v->spec->annotations->name);
         if (v->last_move != NULL)
             strings_add(&c->arena, &f.ended, v->last_move->id);
     }
@@ -72,8 +77,8 @@ static int volume_undelete(struct ctl *c)
     if (rc == 0)
         rc = watch_run(ctl_context(c), &w, &e, "the volumes of %s to come back", body.name);
     if (rc == 0 && f.status == 0)
-        (void)fprintf(c->out, "Replaced data is set aside until 'ctl volume prune'. If the "
-                              "project is down, deploy it again.\n");
+        (void)fprintf(c->out, "%sIf the project is down, deploy it again.\n",
+                      f.replaced ? "Replaced data is set aside until 'ctl volume prune'. " : "");
     return rc < 0 ? ctl_error(c, rc, &e) : f.status;
 }
 

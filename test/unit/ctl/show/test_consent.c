@@ -82,18 +82,22 @@ TEST(undelete_does_not_follow_another_project)
                              " volume.operation.copy_id=c");
     r = fake_run(&k, (const char *[]){ "volume", "undelete", "shop", NULL });
     ck_assert_msg(r.status == 0, "%s", r.err);
+    ck_assert_str_eq(r.out, "If the project is down, deploy it again.\n");
 }
 
-TEST(a_deployment_mentions_deleted_data)
+TEST_LOOP(a_deployment_mentions_deleted_data_when_it_creates_a_service, 0, 2)
 {
     int fd = memfd_create("stack", MFD_CLOEXEC);
 
-    ck_assert_int_gt(dprintf(fd, "x-skep: {protect: true}\nservices: {}\n"), 0);
+    ck_assert_int_gt(dprintf(fd, "x-skep: {protect: true}\nservices: %s\n",
+                             _i == 0 ? "{web: {image: web}}" : "{}"),
+                     0);
     k.harm = NULL;
     add(ANONYMOUS("a") ASIDE " volume.copies[0].deletion.stack=shop");
-    r = fake_run(&k, (const char *[]){ "stack", "deploy", "--yes", "-c",
+    r = fake_run(&k, (const char *[]){ "stack", "deploy", "--yes", "--resolve-image=never", "-c",
                                        arena_printf(&k.arena, "/dev/fd/%d", fd), "shop", NULL });
     close(fd);
-    ck_assert_msg(strstr(r.out, "ctl volume undelete shop") != NULL, "%s%s", r.out, r.err);
-    ck_assert_ptr_nonnull(strstr(r.out, "sets aside newer data"));
+    ck_assert_msg((strstr(r.out, "ctl volume undelete shop\nThat sets aside newer data of a.\n") !=
+                   NULL) == (_i == 0),
+                  "%s%s", r.out, r.err);
 }

@@ -263,7 +263,8 @@ static const struct {
     const char *volume, *second, *says;
     bool lacking, moving, failed;
 } states[] = {
-    { "volume.mirror_id=m", "READY", "would survive the loss of a host", false, false, false },
+    { "volume.mirror_id=m", "READY", "data on mirror p would survive the loss of a host", false,
+      false, false },
     { "volume.mirror_id=m", "DISCONNECTED", "has only one copy: node n2", false, false, false },
     { "volume.mirror_id=m", "DOWN", "has only one copy: node n2 is down", false, false, false },
     { MOVE, "READY", "p_v is not mirrored until it has moved", true, true, false },
