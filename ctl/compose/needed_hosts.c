@@ -26,8 +26,8 @@ enum {
 struct part {
     const Skep__Service *service;
     size_t tasks, on_node;
-    bool ends;  /* none of its tasks would run */
-    bool waits; /* a new task would not start */
+    bool ends;         /* none of its tasks would run */
+    const char *waits; /* why a new task would not start, or NULL */
 };
 
 struct judge {
@@ -117,9 +117,10 @@ static int take_plan(struct judge *j)
                 continue;
             part->ends = is_wholly_on_node(part) && s->waiting == s->created + s->replaced &&
                          s->waiting + s->stopped > 0;
-            part->waits = s->waiting > 0;
-            for (size_t t = 0; t < s->n_tasks; t++)
+            for (size_t t = 0; t < s->n_tasks; t++) {
                 count_on(j, s->tasks[t]->node_id);
+                part->waits = s->tasks[t]->waits[0] != '\0' ? s->tasks[t]->waits : part->waits;
+            }
         }
     }
     return 0;
@@ -244,7 +245,9 @@ static void judge_data(struct judge *j, const struct part *part)
         data_fate_of_folders(j->q->arena, part->service->spec, part->on_node > 0, &j->loss, &paths);
 
     if (paths[0] != '\0' && fate != IF_LOST_STAYS)
-        note(j, fate == IF_LOST_WAITS || part->waits ? EFFECT_UNREACHABLE : EFFECT_STARTS_EMPTY,
+        note(j,
+             fate == IF_LOST_WAITS || part->waits != NULL ? EFFECT_UNREACHABLE
+                                                          : EFFECT_STARTS_EMPTY,
              paths);
     for (size_t i = 0; j->loss.planned != NULL && i < j->q->volumes.count; i++) {
         const Skep__Volume *v = j->q->volumes.items[i]->volume;
@@ -352,15 +355,18 @@ static void judge_service(struct judge *j, const struct part *part)
     } else if (part->ends) {
         note(j, EFFECT_SPARED, name);
         return;
-    } else if (part->waits) {
+    } else if (part->waits != NULL) {
         note(j, EFFECT_FEWER, name);
     }
     if (loss != NULL &&
         (text_list_has(loss->stranded_ids, loss->n_stranded_ids, part->service->id) ||
-         (loss->contested && is_wholly_on_node(part) && !part->waits &&
+         (loss->contested && is_wholly_on_node(part) && part->waits == NULL &&
           service_reserves(part->service->spec))))
         note(j, EFFECT_NO_ROOM, name);
     judge_data(j, part);
+    if (part->ends && part->waits != NULL)
+        note(j, EFFECT_NO_HOST,
+             arena_printf(j->q->arena, "no other host can run %s: %s", name, part->waits));
 }
 
 static void judge_host(struct judge *j)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-enum { NAMES_MAX = 5, LINES_MAX = 8, TERMINAL_EFFECTS_MAX = 2 };
+enum { NAMES_MAX = 5, LINES_MAX = 8, BRIEF_EFFECTS_MAX = 2 };
 
 /* Each follows the names of what it concerns. */
 static const char *const texts[] = {
@@ -12,6 +12,7 @@ static const char *const texts[] = {
     [EFFECT_LOSES_WRITES] = " will lose the writes since the last standby copy",
     [EFFECT_STARTS_EMPTY] = " will stay behind, and tasks will go on without that data",
     [EFFECT_NO_FAILOVER] = " may not fail over",
+    [EFFECT_NO_HOST] = "",
     [EFFECT_LEADERLESS] = "the managers will lose their majority",
     [EFFECT_NO_ROOM] = " may find no host to run on",
     [EFFECT_OWN_PORT] = " may lose a port that is tied to one host",
@@ -52,7 +53,10 @@ void survival_add(struct survival *s, const char *host, const struct effects *e)
     struct survival_line line = { .worst = EFFECT_NONE };
 
     for (enum effect i = 0; i < EFFECT_NONE; i++) {
-        if (e->of[i].count > 0 && (!s->at_terminal || said.count < TERMINAL_EFFECTS_MAX))
+        /* The leader's reason is long, and needless once data is named. */
+        const size_t most = i == EFFECT_NO_HOST || s->at_terminal ? BRIEF_EFFECTS_MAX : EFFECT_NONE;
+
+        if (e->of[i].count > 0 && said.count < most)
             strings_add(a, &said, arena_printf(a, "%s%s", listed(a, e->of[i], ", "), texts[i]));
         line.worst = e->of[i].count > 0 ? MIN(line.worst, i) : line.worst;
         for (size_t k = 0; i <= EFFECT_MINORITY && k < e->of[i].count; k++)

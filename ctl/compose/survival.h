@@ -13,6 +13,7 @@ enum effect {
     EFFECT_LOSES_WRITES,
     EFFECT_STARTS_EMPTY,
     EFFECT_NO_FAILOVER,
+    EFFECT_NO_HOST, /* the leader's reason for a wait */
     EFFECT_LEADERLESS,
     EFFECT_NO_ROOM,
     EFFECT_OWN_PORT,

@@ -214,6 +214,7 @@ TEST(a_worker_does_not_stand_in_for_the_server_of_its_image)
     add("worker", "app", ON "n1");
     add("beat", "app", ON "n2");
     ck_assert_str_eq(describe(true), "Project app cannot lose n0 (web).");
+    contains(shown, "web will be down; no other host can run web: no suitable node");
 }
 
 TEST(members_that_do_not_run_count_for_the_majority)
