@@ -278,6 +278,7 @@ class Life(Steps):
         settings = {'protect': True} if self.is_protected else {}
         self.main = Checkout.create(self.app, self.folder / self.name,
                                     settings | ({'mirror': '1G'} if self.lab.has_mirror else {}), self.lab.has_mirror)
+        self.is_unshared = 'unshared' in self.script.traits and self.main.unshare()
         self.scene = Scene(time.time(), set())
         self.remember_nothing()
         for site in (SITE, 'try.example.com'):

@@ -77,6 +77,13 @@ class Checkout:
         checkout.commit()
         return checkout
 
+    def unshare(self):
+        """Takes back the declarations of shared files, and tells whether there were any."""
+        if had := 'shared: true' in (self.folder / 'compose.yaml').read_text():
+            self.substitute('compose.yaml', 'shared: true', 'shared: false')
+            self.commit()
+        return had
+
     def git(self, *words):
         return run('git', '-C', self.folder, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', *words)
 

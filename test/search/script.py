@@ -4,7 +4,7 @@ import re
 from dataclasses import dataclass, replace
 
 LENGTH = 25
-TRAITS = ('protected', 'terminal')
+TRAITS = ('protected', 'terminal', 'unshared')
 ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
@@ -48,7 +48,7 @@ def parse(text):
         elif header and ACTION.fullmatch(parts[1]) and ACTION.fullmatch(parts[3] or 'up'):
             steps.append(Step(parts[1], parts[3] or '', int(parts[2] or 0), line.endswith(ADVICE)))
         elif line:
-            expected = 'a step' if header else '"application NAME [protected] [terminal]"'
+            expected = 'a step' if header else '"application NAME [protected] [terminal] [unshared]"'
             raise ValueError(f'line {number}: {line!r} is not {expected}; see test/search/README.md')
     if not steps:
         raise ValueError('a script needs an application and at least one step')
@@ -147,7 +147,7 @@ class Drawing:
 def draw(seed, apps, faults, harmless=False):
     dice = random.Random(seed)
     name = dice.choice(sorted(apps))
-    traits = tuple(trait for trait, chance in zip(TRAITS, (2 / 3, 1 / 2)) if dice.random() < chance)
+    traits = tuple(trait for trait, chance in zip(TRAITS, (2 / 3, 1 / 2, 1 / 3)) if dice.random() < chance)
     drawing = Drawing(dice, apps[name], faults)
     steps = (Step(drawing.pick(drawing.harmless())) if harmless else drawing.step() for _ in range(LENGTH))
     return Script(name, traits, tuple(steps))

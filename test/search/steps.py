@@ -119,8 +119,8 @@ class Steps:
         scene = self.scene
         scene.needs_correction |= defect != ''
         scene.least_s = max(scene.least_s, 15 * (defect == 'late-crash'))
-        if defect not in GOOD and self.is_judged() and (scene.is_alone or scene.has_reboot):
-            scene.promise = 'the manual says that a bad release is rolled back'
+        if defect not in GOOD and self.is_judged() and (scene.is_alone or scene.has_reboot and not self.is_unshared):
+            scene.promise = 'the manual says that the former version serves after a bad release'
 
     def is_judged(self):
         return self.is_protected and self.app['rolled_back'] and self.visitors.traffic == 'busy'
