@@ -97,7 +97,7 @@ TEST_LOOP(a_deployment_mentions_deleted_data_when_it_creates_a_service, 0, 2)
     r = fake_run(&k, (const char *[]){ "stack", "deploy", "--yes", "--resolve-image=never", "-c",
                                        arena_printf(&k.arena, "/dev/fd/%d", fd), "shop", NULL });
     close(fd);
-    ck_assert_msg((strstr(r.out, "ctl volume undelete shop\nThat sets aside newer data of a.\n") !=
-                   NULL) == (_i == 0),
-                  "%s%s", r.out, r.err);
+    ck_assert_msg((strstr(r.out, "ctl volume undelete shop") != NULL) == (_i == 0), "%s%s", r.out,
+                  r.err);
+    ck_assert(_i != 0 || strstr(r.out, "That sets aside newer data of a.\n") != NULL);
 }
