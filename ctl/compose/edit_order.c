@@ -137,8 +137,7 @@ int edit_await(const struct seeding *s, struct stored *it, struct err *e)
 {
     const struct needs n = needs_of(s, it);
     struct ctl *c = s->storage->p->ctl;
-    struct wait_options o = { .stack = s->storage->p->name,
-                              .services = &n.services,
+    struct wait_options o = { .services = &n.services,
                               .since = s->deployment->there.version,
                               .must_complete = n.complete,
                               .must_be_healthy = n.healthy,

@@ -64,16 +64,13 @@ int project_logs_open(struct ctl *c, const struct project_logs_options *o,
                                    .as_compose = true,
                                    .sorted = o->sorted,
                                    .timestamps = o->timestamps,
-                                   .no_label = o->no_prefix,
-                                   .to_stderr = o->to_stderr };
+                                   .no_label = o->no_prefix };
     q->kept = o->kept;
     q->until = o->until_ns;
     q->follow = o->follow;
     q->tail = o->tail;
     q->since = o->since_ns;
-    if (o->task_id != NULL)
-        LIST_ADD(&c->arena, q->n_task_ids, q->task_ids, arena_strdup(&c->arena, o->task_id));
-    for (size_t i = 0; o->task_id == NULL && i < o->services->count; i++) {
+    for (size_t i = 0; i < o->services->count; i++) {
         const Skep__Service *s = o->services->items[i]->service;
 
         LIST_ADD(&c->arena, q->n_service_ids, q->service_ids, s->id);

@@ -9,14 +9,12 @@ struct project_logs;
 
 struct project_logs_options {
     const struct objects *services; /* must outlive the reader */
-    const char *task_id;            /* only this task, or NULL */
     struct strings muted;           /* names in the file; their lines are left out */
     uint64_t slot;                  /* only this replica, or 0 */
     int64_t tail;                   /* lines of each task; -1: all */
     int64_t since_ns, until_ns;     /* 0: no limit */
     Skep__KeptLogSelector *kept;    /* may be NULL */
     bool sorted, follow, timestamps, no_prefix;
-    bool to_stderr;
     uint32_t wait_ms; /* the longest wait in project_logs_print() */
 };
 

@@ -8,12 +8,12 @@
 #include "ctl/compose/deployed.h"
 #include "ctl/compose/stop_timeout.h"
 #include "ctl/compose/ties.h"
-#include "ctl/compose/volumes.h"
 #include "ctl/model/edit.h"
 #include "ctl/ops/promote.h"
 #include "ctl/ops/task.h"
 #include "ctl/show/heading.h"
 #include "ctl/show/hurry.h"
+#include "ctl/show/last_lines.h"
 #include "ctl/show/progress.h"
 #include "ctl/show/terminal.h"
 #include "ctl/stack/release_wait.h"
@@ -25,7 +25,6 @@ enum {
     LOOK_MS = 250,
     SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
-    LAST_LINES = 20,
     REASON_BYTES = 400,
 };
 
@@ -319,23 +318,6 @@ static const char *awaited_of(struct waiter *w, const struct watched *x)
                                     : "its next task");
 }
 
-/* No other host is tried for a task that its data's host has rejected. */
-static void tell_of_data(struct ctl *c, const struct watched *x)
-{
-    struct objects volumes = { 0 };
-    struct err e = { 0 };
-
-    if (object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &volumes, &e) < 0)
-        return;
-    const Skep__Volume *v = compose_volume_of(&volumes, x->now->spec, x->now);
-
-    if (v != NULL && v->mirror_id[0] == '\0' && strcmp(v->holder->node_id, x->task->node_id) == 0)
-        (void)fprintf(c->err,
-                      "%s runs only on %s, which has its data. If that host is the cause, run 'ctl "
-                      "volume move %s NODE' and then 'ctl compose up -d'.\n",
-                      compose_name(x->now->spec), v->holder->hostname, v->spec->annotations->name);
-}
-
 /* cause is OUTCOME_FAILED or OUTCOME_TIMED_OUT. */
 static int fail(struct waiter *w, const struct watched *x, enum outcome cause, struct err *e)
 {
@@ -351,28 +333,16 @@ static int fail(struct waiter *w, const struct watched *x, enum outcome cause, s
     const bool judged = release != NULL && (release->ended_at == 0 || release->n_task_ids > 0);
 
     if (!judged && t != NULL && task_has_ended(t) &&
-        t->status->state != SKEP__TASK_STATE__TASK_REJECTED) {
-        const struct project_logs_options last = { .services = w->o->services,
-                                                   .task_id = t->id,
-                                                   .tail = LAST_LINES,
-                                                   .to_stderr = true,
-                                                   .wait_ms = WATCH_MS };
-
-        if (project_logs_print_all(w->c, &last, e) < 0)
-            (void)fprintf(w->c->err, "Its last lines cannot be read: %s\n", e->message);
-    }
-    if (t != NULL && task_state(t) == SKEP__TASK_STATE__TASK_REJECTED)
-        tell_of_data(w->c, x);
+        task_state(t) != SKEP__TASK_STATE__TASK_REJECTED)
+        last_lines_print(w->c, t->id);
+    if (!judged)
+        last_lines_advise(w->c, &(struct strings){ 1, (char **)&x->deployed->id });
     if (t != NULL && t->status != NULL && t->status->unhealthy && !t->status->awaits_turn)
         outcome = "; it keeps running";
     if (result == OUTCOME_PAUSED)
         outcome = "; its update is paused";
     else if (result == OUTCOME_ROLLED_BACK)
         outcome = "; it is rolled back";
-    /* After an edit, a rollback would run the same files again. */
-    if (result == OUTCOME_PAUSED && !x->edited && !judged)
-        (void)fprintf(w->c->err, "Deploy a correction, or run 'ctl stack rollback %s'.\n",
-                      w->o->stack);
     report_outcome(w->c, x->now, result);
     return err_set(e, ERR_PRECONDITION, "service %s %s: %s%s", compose_name(x->now->spec), how,
                    reason_of(w, x), outcome);

@@ -7,7 +7,6 @@
 struct deployment;
 
 struct wait_options {
-    const char *stack;
     const struct objects *services; /* as they were deployed; dependencies first */
     uint64_t since;                 /* the store's version before they were changed */
     struct strings must_complete;   /* names of services, besides those that others wait for */

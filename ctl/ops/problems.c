@@ -73,6 +73,36 @@ const char *problem_headline(struct arena *a, const Skep__Problem *p)
     return problem_safe(a, arena_printf(a, "%s %s %s", p->kind, p->name, p->summary));
 }
 
+/* The leader gives the command a sentence of its own: a verb, and the command in quotes. */
+static const char *without_command(struct arena *a, const Skep__Problem *p)
+{
+    const char *quoted = arena_printf(a, " '%s'.", p->command), *at = strstr(p->detail, quoted);
+
+    if (at == NULL)
+        return p->detail;
+    const char *rest = at + strlen(quoted);
+
+    while (at > p->detail && *--at != ' ')
+        continue;
+    return arena_printf(a, "%.*s%s", (int)(at - p->detail), p->detail,
+                        rest + (at == p->detail && rest[0] == ' '));
+}
+
+const char *problem_explanation(struct arena *a, const Skep__Problem *p, bool in_full)
+{
+    bool has_only_detail = p->explanation[0] == '\0' && p->command[0] == '\0'; /* as in 0.6.0 */
+    const char *text = in_full || has_only_detail ? without_command(a, p) : p->explanation;
+
+    return text[0] != '\0' ? problem_safe(a, text) : "The cause is not known.";
+}
+
+const Skep__Problem *problem_to_follow(const Skep__Problem *first, const Skep__Problem *second)
+{
+    if (second == NULL || second->command[0] == '\0')
+        return first;
+    return first == NULL || (first->remedy == NULL && second->remedy != NULL) ? second : first;
+}
+
 json_t *problem_texts_json(struct arena *a, char *const *texts, size_t count)
 {
     json_t *list = json_array();

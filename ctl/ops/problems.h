@@ -10,6 +10,7 @@
 #define PROBLEMS_FROZEN_TEXT                                                                       \
     "The cluster's state is frozen: what is shown of nodes and tasks may be out of date, and the " \
     "tasks of a failed node are not replaced."
+#define PROBLEM_NEXT "Next: " /* begins the line with a problem's command */
 #define PROBLEMS_NO_BACKUPS_TEXT                                                                   \
     "The cluster makes no backups by itself. Set them up with 'ctl backup configure'."
 
@@ -23,9 +24,13 @@ bool problems_lack_backups(const struct context *c, const Skep__ProblemListRespo
 /* Tells whether a problem is a fault, and not only something that waits. Pure, like the rest. */
 bool problem_is_fault(const Skep__Problem *p);
 const char *problem_severity_name(const Skep__Problem *p);
-/* These four return what is safe to print. A sentence is "node w1 is down". */
+/* Chooses the problem whose command comes next: a remedy before a command that only shows more,
+ * and otherwise the first. Either may be NULL, and `first` is the result of an earlier call. */
+const Skep__Problem *problem_to_follow(const Skep__Problem *first, const Skep__Problem *second);
+/* These five return what is safe to print. A sentence is "node w1 is down". */
 const char *problem_safe(struct arena *a, const char *text);
 const char *problem_headline(struct arena *a, const Skep__Problem *p);
+const char *problem_explanation(struct arena *a, const Skep__Problem *p, bool in_full);
 json_t *problem_texts_json(struct arena *a, char *const *texts, size_t count);
 json_t *problem_json(struct arena *a, const Skep__Problem *p);
 /* Tells whether no problem is open and everything was checked. */

@@ -2,13 +2,10 @@
  * to an agent that fails becomes a line about what was not checked. */
 #include "ctl/ops/why.h"
 
-#include "common/model/compose_rules.h"
 #include "common/rpc/exchange_local.h"
 #include "ctl/client/engine.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/problems.h"
-#include "ctl/ops/protection.h"
-#include "ctl/ops/redact.h"
 #include "ctl/ops/routes.h"
 #include "ctl/ops/task.h"
 #include "ctl/ops/task_output.h"
@@ -20,7 +17,6 @@ enum {
     AGENT_WAIT_MS = 5000,
     REACH_WAIT_MS = AGENT_WAIT_MS + 3000, /* the agent waits that much for the service */
     OUTPUT_LINES_MAX = 10,
-    OUTPUT_WIDTH_MAX = 300,
 };
 
 static const char *error_text(struct context *c, const struct err *e, int rc)
@@ -159,16 +155,6 @@ static void ask_agents(struct context *c, struct why_facts *f)
 
 /* ---- the output of the failed task ---- */
 
-static void take_line(void *ctx, const char *data, size_t size)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    const char *line = arena_printf(&a, "%.*s", (int)MIN(size, (size_t)8 * OUTPUT_WIDTH_MAX), data);
-
-    if (json_array_size(ctx) == OUTPUT_LINES_MAX)
-        (void)json_array_remove(ctx, 0);
-    (void)json_array_append_new(ctx, json_string(redact_printable(&a, line, OUTPUT_WIDTH_MAX)));
-}
-
 static void read_output(struct context *c, struct why_facts *f, const Skep__Task *t)
 {
     struct err e = { 0 };
@@ -179,10 +165,8 @@ static void read_output(struct context *c, struct why_facts *f, const Skep__Task
         f->output_error = "its node is down";
         return;
     }
-    f->output = json_array();
-    const struct task_output o = { t->id,     OUTPUT_LINES_MAX, AGENT_WAIT_MS,
-                                   take_line, f->output,        TASK_OUTPUT_CONTAINER };
-    int rc = task_output_read(c, &o, &e);
+    const struct task_output o = { t->id, OUTPUT_LINES_MAX, AGENT_WAIT_MS, TASK_OUTPUT_CONTAINER };
+    int rc = task_output_read(c, &o, &f->output, &e);
 
     if (rc < 0)
         f->output_error = error_text(c, &e, rc);
@@ -202,22 +186,6 @@ static int list_tasks(struct context *c, struct why_facts *f, struct err *e)
     for (size_t i = 0; i < f->tasks.count; i++)
         f->specs[i] = revisions_find(c, &known, f->tasks.items[i]->task, f->service);
     return 0;
-}
-
-static void read_dependency(struct context *c, struct why_facts *f, const struct why_slots *slots)
-{
-    struct awaited on = update_awaited(f->service->update_status);
-    Skep__Service *service = NULL;
-    struct err e = { 0 };
-
-    for (size_t i = 0; i < slots->count && on.service[0] == '\0'; i++)
-        on = task_awaited(slots->items[i].task);
-    if (on.service[0] == '\0' || service_get(c, on.service, &service, &e) < 0)
-        return;
-    struct why_facts other = { .now_ns = f->now_ns, .service = service, .nodes = f->nodes };
-
-    if (list_tasks(c, &other, &e) == 0)
-        f->dependency = arena_dup(c->arena, &other, sizeof(other));
 }
 
 /* A deployer's list lacks the networks from outside its stacks, but it may ask for their names. */
@@ -266,15 +234,10 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
     if (task_id != NULL && f.task == NULL)
         return err_set(e, ERR_NOT_FOUND, "task %s has been removed", task_id);
     const struct why_slots slots = why_slots_of(c->arena, &f);
-    const char *stack = compose_label(service->spec, STACK_LABEL);
-    const Skep__ProjectGetResponse *protection = NULL;
 
-    f.protects = stack != NULL && slots.verdict.update == UPDATE_FAILED &&
-                 protection_get(c, stack, &protection, e) == 0 && protection->project != NULL;
     ask_scheduler(c, &f, &slots);
     ask_agents(c, &f);
     read_output(c, &f, slots.verdict.last_failure);
-    read_dependency(c, &f, &slots);
     rc = problems_get(c, &f.problems, e);
     if (rc < 0)
         f.problems_error = error_text(c, e, rc);
@@ -291,7 +254,6 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
         json_decref(f.reports[i].answer);
         json_decref(f.reports[i].reached);
     }
-    json_decref(f.output);
     return 0;
 }
 

@@ -41,7 +41,6 @@ struct why_facts {
     const Skep__ServiceSpec **specs; /* of each task; NULL where its revision is gone */
     struct objects nodes, networks;
     struct objects mirrors, volumes;           /* only if the service asks for a mirror */
-    const struct why_facts *dependency;        /* the service that it waits for, or NULL */
     const Skep__ProblemListResponse *problems; /* of the cluster; NULL with problems_error */
     const char *problems_error;
     const Skep__RouteListResponse *routes; /* of the cluster; NULL: not asked, or routes_error */
@@ -52,9 +51,8 @@ struct why_facts {
     const char *placement_error;
     struct why_report *reports;
     size_t report_count;
-    bool protects;  /* its project is protected; asked only after a failed update */
-    bool connect;   /* the agents were asked to connect */
-    json_t *output; /* the last lines of the task that failed last; NULL: not read */
+    bool connect;          /* the agents were asked to connect */
+    struct strings output; /* the last lines of the task that failed last */
     const char *output_error;
 };
 

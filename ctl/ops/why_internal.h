@@ -53,7 +53,9 @@ struct why_answer {
     enum why_status status;
     const char *verdict; /* of the check that gave the status; NULL while all is well */
     const char *caveat;  /* qualifies the headline of a service that works, or NULL */
-    bool suspected;      /* its checks pass, but it may be why requests fail */
+    const Skep__Problem *worst, *next; /* of the leader's problems that concern it; may be NULL */
+    const Skep__Problem *unheard;      /* says that its tasks may run without their agent */
+    bool mirror_has_problem;
 };
 /* Adds a check, and returns its list of details. */
 json_t *why_add(struct why_answer *w, const char *name, enum why_status status, const char *text);

@@ -5,19 +5,20 @@
 #include <string.h>
 
 #include "common/json_member.h"
-#include "common/model/compose_rules.h"
 #include "common/model/dns_status.h"
 #include "common/model/route.h"
 #include "common/text.h"
+#include "common/text_match.h"
 #include "ctl/model/words.h"
 #include "ctl/ops/floating.h"
 #include "ctl/ops/mirror_view.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/routes.h"
 #include "ctl/ops/volume_view.h"
 #include "ctl/ops/why_internal.h"
 
-enum { TEXT_WIDTH_MAX = 1000 };
+enum { TEXT_WIDTH_MAX = 1000, OUTPUT_WIDTH_MAX = 300 };
 
 static const char *const status_words[] = { "note", "ok", "waiting", "failed", "stopped" };
 static const char *const step_names[STEP_DONE] = { "Dependencies", "Address", "Volumes", "Placed",
@@ -203,45 +204,6 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
 
 /* ---- the service as a whole ---- */
 
-static void add_dependency(struct why_answer *w, const struct why_facts *other)
-{
-    const struct verdict v = why_slots_of(w->a, other).verdict;
-    const char *name = service_name(other->service);
-
-    if (verdict_health(v.state) == HEALTH_FAULTY)
-        (void)why_add(w, "Dependencies", WHY_NOTE,
-                      arena_printf(w->a, "%s has a problem: %s", name, v.cause.text));
-    else if (v.last_failure != NULL)
-        (void)why_add(
-            w, "Dependencies", WHY_NOTE,
-            arena_printf(w->a, "the last failure of %s: %s", name, why_end_of(v.last_failure)));
-}
-
-static void advise_update(struct why_answer *w, const struct verdict *v, json_t *details)
-{
-    const char *stack = compose_label(w->f->service->spec, STACK_LABEL), *otherwise = "";
-
-    if (task_reason(v->update_cause.task) == REASON(START_FAILED)) {
-        why_append(w, details,
-                   "if the task's error names a fault of its node, repair that and run 'ctl "
-                   "service update --force %s'",
-                   service_name(w->f->service));
-        otherwise = "otherwise ";
-    }
-    /* A stack's rollback would leave a migration as it is. */
-    if (w->f->protects && service_may_complete(w->f->service->spec))
-        why_append(w, details,
-                   "%sdeploy a correction; deploying the former files, with their image, runs the "
-                   "former version on the present data",
-                   otherwise);
-    else if (stack != NULL)
-        why_append(w, details, "%sdeploy a corrected stack, or run 'ctl stack rollback %s'",
-                   otherwise, stack);
-    else
-        why_append(w, details, "%scorrect the service with 'ctl service update', or roll it back",
-                   otherwise);
-}
-
 static void add_update(struct why_answer *w, const struct verdict *v)
 {
     const char *name = service_name(w->f->service), *text = v->update_cause.text;
@@ -256,12 +218,12 @@ static void add_update(struct why_answer *w, const struct verdict *v)
                             "the update is paused after its canaries; run 'ctl service "
                             "promote %s' or 'ctl service rollback %s'",
                             name, name);
-    if (v->update == UPDATE_FAILED)
-        advise_update(w, v, why_add(w, "Update", WHY_FAILED, text));
+    if (v->update == UPDATE_FAILED || v->update == UPDATE_BLOCKED)
+        (void)why_add(w, "Update", WHY_FAILED, text);
     else if (v->update == UPDATE_ROLLED_BACK)
         (void)why_add(w, "Update", WHY_NOTE, text);
     else if (v->update != UPDATE_NONE)
-        (void)why_add(w, "Update", v->update == UPDATE_BLOCKED ? WHY_FAILED : WHY_WAITING, text);
+        (void)why_add(w, "Update", WHY_WAITING, text);
 }
 
 static void add_schedule(struct why_answer *w, const struct verdict *v)
@@ -359,13 +321,119 @@ static void add_requests(struct why_answer *w)
         for (size_t k = 0; k < MIN(r->n_causes, (size_t)WHY_DETAILS_MAX); k++)
             why_append(w, details, "%s", r->causes[k]);
         why_append(w, details, "%s", r->advice);
-        why_append(w, details, "'ctl route logs %s' shows the requests", r->route);
         shown++;
     }
 }
 
-/* The leader's problems are notes, because they outlast their causes: the checks see the present.
- */
+/* ---- the leader's problems ---- */
+
+static bool takes_visitors(const struct why_facts *f)
+{
+    return f->service->spec->https != NULL || why_uses_mesh(f->service);
+}
+
+static struct data_facts data_of(const struct why_facts *f, const Skep__Volume *v)
+{
+    Skep__Object service = { .service = (Skep__Service *)f->service }, *only = &service;
+    const struct volume_view view = { f->nodes, { .count = 1, .items = &only }, f->mirrors };
+
+    return volume_view_facts(&view, v, NULL);
+}
+
+static bool is_about_data(const struct why_facts *f, const Skep__Problem *p)
+{
+    const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
+    bool found = m != NULL && strcmp(p->id, m->id) == 0;
+
+    for (size_t i = 0; !found && i < f->volumes.count; i++)
+        found = strcmp(p->id, f->volumes.items[i]->volume->id) == 0 &&
+                strcmp(p->code, "volume-not-mirrored") == 0 &&
+                data_of(f, f->volumes.items[i]->volume).mounted;
+    return found;
+}
+
+static bool is_about_host(const struct why_facts *f, const Skep__Problem *p)
+{
+    const Skep__Node *n = objects_node(&f->nodes, p->id);
+    bool matters = strcmp(p->code, "node-unfit") == 0 || strcmp(p->code, "node-impaired") == 0 ||
+                   (strcmp(p->code, "path-failing") == 0 && why_overlay_count(f) > 0);
+
+    return n != NULL && matters && (takes_visitors(f) || why_runs_on(f, n));
+}
+
+/* Published ports need no proxy. */
+static bool lacks_only_proxy(const struct why_facts *f, const Skep__Problem *p)
+{
+    bool only = f->service->spec->https == NULL && strcmp(problem_cause(p), CAUSE_NO_PROXY) == 0;
+
+    for (size_t i = 0; only && i < f->problems->n_floating; i++)
+        only = f->problems->floating[i]->arrived;
+    return only;
+}
+
+static const Skep__Suspect *suspect_in(const struct why_facts *f, const Skep__Problem *p)
+{
+    for (size_t i = 0; strcmp(p->code, "requests-failing") == 0 && i < f->problems->n_suspects;
+         i++) {
+        const Skep__Suspect *s = f->problems->suspects[i];
+
+        if (strcmp(s->front_id, p->id) == 0 && strcmp(s->service_id, f->service->id) == 0)
+            return s;
+    }
+    return NULL;
+}
+
+static bool is_critical(const Skep__Problem *p)
+{
+    return p != NULL && p->severity == SKEP__PROBLEM__SEVERITY__CRITICAL;
+}
+
+static void add_problem(struct why_answer *w, const char *check, const Skep__Problem *p, bool fails)
+{
+    const char *text = arena_printf(w->a, "%s (%s)", problem_headline(w->a, p), p->code);
+
+    why_append(w, why_add(w, check, fails ? WHY_FAILED : WHY_NOTE, text), "%s",
+               problem_explanation(w->a, p, true));
+    if (problem_is_fault(p) && (w->worst == NULL || p->severity > w->worst->severity))
+        w->worst = p;
+    if (strcmp(p->command, arena_printf(w->a, "ctl why %s", service_name(w->f->service))) != 0)
+        w->next = problem_to_follow(w->next, p);
+}
+
+/* No check sends a request or passes through a floating address, so the leader's word counts. */
+static void add_surroundings(struct why_answer *w, const struct why_slots *slots)
+{
+    const struct why_facts *f = w->f;
+    const bool has_entrance = f->task == NULL && takes_visitors(f);
+    struct awaited on = update_awaited(f->service->update_status);
+
+    for (size_t i = 0; i < slots->count && on.service[0] == '\0'; i++)
+        on = task_awaited(slots->items[i].task);
+    for (size_t i = 0, hosts = 0; i < f->problems->n_open; i++) {
+        const Skep__Problem *p = f->problems->open[i];
+        const Skep__Suspect *suspect = f->task == NULL ? suspect_in(f, p) : NULL;
+
+        if (suspect != NULL) {
+            add_problem(w, "Requests", p, suspect->likely);
+        } else if (strcmp(p->kind, "service") == 0 && strcmp(p->name, on.service) == 0) {
+            add_problem(w, "Dependencies", p, false);
+        } else if (has_entrance && strcmp(p->code, "floating-address-unserved") == 0) {
+            add_problem(w, "Entrance", p, is_critical(p) && !lacks_only_proxy(f, p));
+        } else if (has_entrance && strcmp(p->code, "floating-hook-failed") == 0) {
+            add_problem(w, "Entrance", p, false); /* the former holder may serve all visitors */
+        } else if (is_about_host(f, p) && hosts++ < WHY_DETAILS_MAX) {
+            add_problem(w, "Nodes", p, false);
+        } else if (is_about_data(f, p)) {
+            add_problem(w, "Mirror", p, false); /* a service works with one copy too */
+            w->mirror_has_problem = true;
+        }
+    }
+    for (size_t i = 0; has_entrance && w->caveat == NULL && i < f->problems->n_floating; i++) {
+        if (!f->problems->floating[i]->arrived)
+            w->caveat = floating_text(w->a, f->problems->floating[i]);
+    }
+}
+
 static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *list)
 {
     if (list->frozen)
@@ -376,174 +444,33 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
 
         if (strcmp(p->id, w->f->service->id) != 0)
             continue;
-        json_t *details = why_add(w, "Problem", WHY_NOTE,
-                                  arena_printf(w->a, "%s %s (%s)", p->name, p->summary, p->code));
-
-        /* A failed check has given the cause, but none knows the remedy of a conflict, or the
-         * services behind this one. */
-        if (p->detail[0] != '\0' &&
-            (w->status < WHY_FAILED || strcmp(p->code, "port-conflict") == 0 ||
-             strcmp(p->code, "requests-failing") == 0))
-            why_append(w, details, "%s", p->detail);
+        add_problem(w, "Problem", p, is_critical(p) && w->status < WHY_FAILED);
+        /* Only the leader knows whether a host answers without its agent. */
+        if (w->status == WHY_FAILED && strcmp(problem_cause(p), CAUSE_AGENT_SILENT) == 0)
+            w->unheard = p;
     }
 }
 
-/* Published ports need no proxy. */
-static bool lacks_only_proxy(struct why_answer *w, const Skep__Problem *p)
-{
-    bool only = w->f->service->spec->https == NULL && strcmp(problem_cause(p), CAUSE_NO_PROXY) == 0;
-
-    for (size_t i = 0; only && i < w->f->problems->n_floating; i++)
-        only = w->f->problems->floating[i]->arrived;
-    return only;
-}
-
-/* No check passes through a floating address, so the leader's word counts. If the service itself
- * `runs`, its records and certificates wait for a failing hook, which is then the verdict. */
-static void add_entrance(struct why_answer *w, const Skep__ProblemListResponse *list, bool runs)
-{
-    for (size_t i = 0; i < list->n_open; i++) {
-        const Skep__Problem *p = list->open[i];
-        bool is_hook = strcmp(p->code, "floating-hook-failed") == 0;
-
-        if (is_hook && p->severity != SKEP__PROBLEM__SEVERITY__CRITICAL)
-            why_append(w, why_add(w, "Entrance", WHY_NOTE, "the floating address cannot move"),
-                       "%s", p->detail);
-        if (p->severity != SKEP__PROBLEM__SEVERITY__CRITICAL ||
-            strncmp(p->code, "floating-", strlen("floating-")) != 0)
-            continue;
-        /* While a hook fails, the former holder may serve all visitors. */
-        bool fails = strcmp(p->code, "floating-address-unserved") == 0 && !lacks_only_proxy(w, p);
-        const char *text = arena_printf(w->a, "the cluster %s", p->summary);
-
-        if (is_hook && runs && w->status == WHY_WAITING)
-            w->verdict = arena_printf(w->a, "%s. %s", text, p->detail);
-        if (!w->suspected)
-            w->caveat = text;
-        w->suspected = !fails && (w->suspected || w->status <= WHY_OK);
-        why_append(w, why_add(w, "Entrance", fails ? WHY_FAILED : WHY_NOTE, text), "%s", p->detail);
-    }
-    for (size_t i = 0; w->caveat == NULL && i < list->n_floating; i++) {
-        if (!list->floating[i]->arrived)
-            w->caveat = floating_text(w->a, list->floating[i]);
-    }
-}
-
-/* No check sends a request, so only the service in front shows that this one's answers fail. */
-static void add_suspicion(struct why_answer *w, const Skep__Suspect *suspect)
-{
-    for (size_t i = 0; !w->suspected && i < w->f->problems->n_open; i++) {
-        const Skep__Problem *p = w->f->problems->open[i];
-
-        if (strcmp(p->id, suspect->front_id) != 0 || strcmp(p->code, "requests-failing") != 0)
-            continue;
-        const char *text = arena_printf(w->a, "it may be why requests to %s fail", p->name);
-
-        why_append(w, why_add(w, "Requests", suspect->likely ? WHY_FAILED : WHY_NOTE, text), "%s",
-                   p->detail);
-        w->caveat = w->caveat != NULL ? w->caveat : text;
-        w->suspected = w->status <= WHY_OK || w->verdict == text;
-        return;
-    }
-}
-
-static void add_fitness(struct why_answer *w)
-{
-    for (size_t i = 0, shown = 0; i < w->f->nodes.count && shown < WHY_DETAILS_MAX; i++) {
-        const Skep__Node *n = w->f->nodes.items[i]->node;
-        bool concerned = w->f->service->spec->https != NULL || why_uses_mesh(w->f->service);
-
-        if (n->fitness == NULL || n->fitness->fault == HOST_CHECK(NONE) ||
-            (n->fitness->recovering && !node_unfit_for_visitors(n)) ||
-            !(concerned || why_runs_on(w->f, n)))
-            continue;
-        const char *verdict = node_unfit_for_tasks(n)      ? "is unfit for tasks"
-                              : node_unfit_for_visitors(n) ? "is unfit for visitors"
-                                                           : "has a fault";
-
-        (void)why_add(w, "Nodes", WHY_NOTE,
-                      arena_printf(w->a, "%s %s%s: %s", node_name(n), verdict,
-                                   n->fitness->recovering ? ", and recovers from this" : "",
-                                   n->fitness->reason));
-        if (concerned && !w->suspected && !node_unfit_for_visitors(n) && w->status <= WHY_OK) {
-            w->suspected = true;
-            w->caveat = arena_printf(w->a, "%s has a fault and still takes visitors", node_name(n));
-        }
-        shown++;
-    }
-}
-
-static const Skep__Problem *problem_of(const struct why_facts *f, const char *id, const char *code)
-{
-    for (size_t i = 0; f->problems != NULL && i < f->problems->n_open; i++) {
-        const Skep__Problem *p = f->problems->open[i];
-
-        if (strcmp(p->id, id) == 0 && strcmp(p->code, code) == 0)
-            return p;
-    }
-    return NULL;
-}
-
-/* No check follows the tasks' own connections, which a host without its agent may not admit. */
-static void add_strangers(struct why_answer *w)
-{
-    const Skep__Problem *p = NULL;
-    bool has_down = false;
-
-    for (size_t i = 0; i < w->f->nodes.count; i++) {
-        const Skep__Node *n = w->f->nodes.items[i]->node;
-        const Skep__Problem *own = problem_of(w->f, n->id, "path-failing");
-
-        has_down |= node_is_down(n);
-        p = own != NULL && why_runs_on(w->f, n) ? own : p;
-    }
-    if (p == NULL || !has_down || why_overlay_count(w->f) == 0)
-        return;
-    w->caveat = arena_printf(w->a, "its host %s %s", p->name, p->summary);
-    w->suspected |= w->status <= WHY_OK;
-    why_append(w, why_add(w, "Nodes", WHY_NOTE, w->caveat), "%s", p->detail);
-}
-
-/* A service works with one copy too, so its mirror only qualifies the verdict. */
+/* Adds what is no problem: that the mirror is safe, or that a volume is kept off it. */
 static void add_mirror(struct why_answer *w)
 {
-    const struct why_facts *f = w->f;
-    const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
-    Skep__Object service = { .service = (Skep__Service *)f->service }, *only = &service;
-    const struct volume_view view = { f->nodes, { .count = 1, .items = &only }, f->mirrors };
-    const char *text = NULL, *off = NULL;
+    const char *text = NULL;
     bool is_safe = true;
 
-    for (size_t i = 0; i < f->volumes.count; i++) {
-        const struct data_facts d = volume_view_facts(&view, f->volumes.items[i]->volume, NULL);
-        enum data_protection protection = data_protection_of(&d);
+    for (size_t i = 0; i < w->f->volumes.count; i++) {
+        const struct data_facts d = data_of(w->f, w->f->volumes.items[i]->volume);
 
-        if (d.mounted && d.mirror == NULL && !d.wants_mirror)
-            off = d.volume->spec->annotations->name;
-        if (protection == PROTECTION_MIRROR_COMING || protection == PROTECTION_MIRROR_LEAVING)
-            text = arena_printf(w->a, "volume %s %s", d.volume->spec->annotations->name,
-                                d.wants_mirror ? "is not mirrored yet" : "is leaving its mirror");
-        else if (!d.wants_mirror || d.mirror == NULL)
-            continue;
-        else if (is_safe)
-            text = mirror_view_sentence(w->a, d.mirror, &f->nodes);
-        is_safe &= protection == PROTECTION_MIRROR;
+        if (d.mounted && !d.wants_mirror)
+            (void)why_add(
+                w, "Mirror", WHY_NOTE,
+                arena_printf(w->a, "volume %s %s", d.volume->spec->annotations->name,
+                             d.mirror != NULL ? "is leaving its mirror" : "is not on the mirror"));
+        else if (d.wants_mirror && d.mirror != NULL && !w->mirror_has_problem)
+            text = mirror_view_sentence(w->a, d.mirror, &w->f->nodes);
+        is_safe &= !d.mounted || data_protection_of(&d) == PROTECTION_MIRROR;
     }
-    if (text == NULL)
-        return;
-    /* The leader judges what the sides do not show, such as a lack of room. */
-    const Skep__Problem *p = m != NULL ? problem_of(f, m->id, "mirror-filling") : NULL;
-    json_t *details =
-        why_add(w, "Mirror", is_safe && p == NULL && off == NULL ? WHY_OK : WHY_NOTE, text);
-
-    if (off != NULL)
-        why_append(w, details, "volume %s is not on the mirror, so this does not hold for it", off);
-    if (p != NULL)
-        why_append(w, details, "mirror %s %s. %s", p->name, p->summary, p->detail);
-    if (p != NULL && w->caveat == NULL)
-        w->caveat = arena_printf(w->a, "its mirror %s", p->summary);
-    if (!is_safe && w->caveat == NULL)
-        w->caveat = "its data would not survive the loss of its host";
+    if (text != NULL)
+        (void)why_add(w, "Mirror", is_safe ? WHY_OK : WHY_NOTE, text);
 }
 
 /* Returns why nothing is meant to run, or NULL. */
@@ -582,17 +509,16 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
     const struct why_facts *f = w->f;
     const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
     const char *state = slots->serving_count > 0 ? "has a problem" : "does not work";
-    const Skep__Problem *missing = problem_of(f, f->service->id, "replicas-missing");
+    const char *caveat = w->worst != NULL ? problem_headline(w->a, w->worst) : w->caveat;
 
-    /* Only the leader knows whether a host answers without its agent. */
-    if (missing != NULL && strcmp(problem_cause(missing), CAUSE_AGENT_SILENT) == 0 &&
-        f->task == NULL && w->status == WHY_FAILED)
-        return arena_printf(w->a, "%s has a problem: it %s", who, missing->summary);
-    if (w->suspected && w->status != WHY_WAITING)
-        return arena_printf(w->a, "%s may have a problem: %s, but %s", who, good_news(w, slots),
-                            w->caveat);
-    if (w->status <= WHY_OK && w->caveat != NULL)
-        return arena_printf(w->a, "%s works: %s, but %s", who, good_news(w, slots), w->caveat);
+    if (w->unheard != NULL)
+        return arena_printf(w->a, "%s has a problem: it %s", who, w->unheard->summary);
+    if (w->status <= WHY_OK && caveat != NULL)
+        return arena_printf(w->a, "%s %s: %s, but %s", who,
+                            is_critical(w->worst) ? "may have a problem" : "works",
+                            good_news(w, slots), caveat);
+    if (w->status == WHY_WAITING && w->worst != NULL)
+        return arena_printf(w->a, "%s is waiting: %s, and %s", who, w->verdict, caveat);
     if (w->status <= WHY_OK)
         return arena_printf(w->a, "%s works: %s", who, good_news(w, slots));
     if (w->status != WHY_FAILED)
@@ -606,14 +532,18 @@ static json_t *failure_json(struct why_answer *w, const Skep__Task *t)
 
     if (t == NULL)
         return json_null();
+    json_t *output = json_array();
+
+    for (size_t i = 0; i < w->f->output.count; i++)
+        (void)json_array_append_new(
+            output, json_string(redact_printable(w->a, w->f->output.items[i], OUTPUT_WIDTH_MAX)));
     if (w->f->output_error != NULL)
         why_append(w, w->unchecked, "the failed task's output: %s", w->f->output_error);
     return json_pack("{so so ss ss so so}", "TaskID", safe(w->a, t->id), "Task",
                      safe(w->a, why_task_label(w->a, w->f, t)), "Time",
                      text_format_time(time, t->status->applied_at), "Ago",
                      text_format_ago(ago, MAX(w->f->now_ns - t->status->applied_at, 0)), "Error",
-                     safe(w->a, why_end_of(t)), "Output",
-                     w->f->output != NULL ? json_incref(w->f->output) : json_array());
+                     safe(w->a, why_end_of(t)), "Output", output);
 }
 
 /* Returns the newest change of a task's state. */
@@ -651,36 +581,26 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
             add_step(&w, &slots, (enum why_step)step);
         if (f->task == NULL)
             add_service(&w, &slots.verdict);
-        if (f->dependency != NULL)
-            add_dependency(&w, f->dependency);
         why_add_network(&w, &slots);
-        bool runs = w.status <= WHY_OK;
-
         add_routes(&w);
         add_requests(&w);
-        add_mirror(&w);
-        for (size_t i = 0; f->problems != NULL && i < f->problems->n_suspects; i++) {
-            if (f->task == NULL &&
-                strcmp(f->problems->suspects[i]->service_id, f->service->id) == 0)
-                add_suspicion(&w, f->problems->suspects[i]);
-        }
-        add_fitness(&w);
-        add_strangers(&w);
-        if (f->problems != NULL && f->task == NULL &&
-            (f->service->spec->https != NULL || why_uses_mesh(f->service)))
-            add_entrance(&w, f->problems, runs);
     }
     if (f->problems != NULL)
         add_problems(&w, f->problems);
+    if (f->problems != NULL && w.status != WHY_STOPPED)
+        add_surroundings(&w, &slots);
+    if (w.status != WHY_STOPPED)
+        add_mirror(&w);
     if (f->problems_error != NULL)
         why_append(&w, w.unchecked, "the cluster's problems: %s", f->problems_error);
     return json_pack(
-        "{so so ss ss so sI so so so so so}", "Service", safe(a, service_name(f->service)),
+        "{so so ss ss so sI so so so so so so}", "Service", safe(a, service_name(f->service)),
         "TaskID", safe(a, f->task != NULL ? f->task->id : ""), "Status", status_words[w.status],
         "State", verdict_state_name(slots.verdict.state), "Verdict", safe(a, headline(&w, &slots)),
         "Running", (json_int_t)slots.serving_count, "Checks", w.checks, "Placement",
         placement_json(a, f->placement), "LastChange", change_json(&w), "LastFailure",
-        failure_json(&w, slots.verdict.last_failure), "NotChecked", w.unchecked);
+        failure_json(&w, slots.verdict.last_failure), "NotChecked", w.unchecked, "Command",
+        safe(a, w.next != NULL ? w.next->command : ""));
 }
 
 bool why_has_status(const json_t *answer, enum why_status status)

@@ -391,47 +391,6 @@ bool why_runs_on(const struct why_facts *f, const Skep__Node *n)
     return false;
 }
 
-/* Notes the faults that `ctl status` knows and that may close the ports. A node's fault has no
- * code, and may harm something else, so none of them counts as a failure. */
-static void note_doubts(struct why_answer *w, struct problems *doubts)
-{
-    const struct why_facts *f = w->f;
-
-    for (size_t i = 0; i < f->nodes.count; i++) {
-        const Skep__Node *n = f->nodes.items[i]->node;
-        const Skep__NodeDescription *d = n->description;
-
-        if (node_is_ready(n) && d != NULL && d->degraded[0] != '\0' &&
-            strcmp(d->degraded, d->disk_full) != 0 &&
-            ((why_uses_mesh(f->service) && d->network != NULL) || why_runs_on(f, n)))
-            note(w->a, doubts, d->degraded, node_name(n));
-    }
-    for (size_t i = 0; f->problems != NULL && i < f->problems->n_open; i++) {
-        const Skep__Problem *p = f->problems->open[i];
-
-        if (strcmp(p->id, f->service->id) == 0 && strcmp(p->code, "port-conflict") == 0)
-            note(w->a, doubts, p->detail, "some nodes");
-    }
-}
-
-/* Adds the check of the ports. otherwise is NULL if nothing was tested. */
-static void add_ports(struct why_answer *w, const struct problems *p, const char *otherwise)
-{
-    struct problems doubts = { 0 };
-
-    if (p->count == 0)
-        note_doubts(w, &doubts);
-    if (otherwise != NULL && doubts.count == 0)
-        add_check(w, "Ports", p, otherwise);
-    else if (otherwise != NULL)
-        (void)why_add(w, "Ports", WHY_NOTE, otherwise);
-    for (size_t i = 0; i < doubts.count; i++)
-        (void)why_add(w, "Ports", WHY_NOTE,
-                      arena_printf(w->a, "may not work on %s", line_of(w->a, &doubts, i)));
-    if (doubts.count > 0)
-        w->caveat = arena_printf(w->a, "its ports may not work on %s", doubts.items[0].where);
-}
-
 static void add_host_ports(struct why_answer *w)
 {
     struct problems p = { 0 };
@@ -439,7 +398,8 @@ static void add_host_ports(struct why_answer *w)
     const char *good = arena_printf(w->a, "the host ports accept connections on %s",
                                     why_count(w->a, reached.node_count, "node"));
 
-    add_ports(w, &p, reached.node_count + p.count > 0 ? good : NULL);
+    if (reached.node_count + p.count > 0)
+        add_check(w, "Ports", &p, good);
 }
 
 static void add_mesh(struct why_answer *w)
@@ -469,7 +429,7 @@ static void add_mesh(struct why_answer *w)
 
     while (endpoint->ports[first]->publish_mode != SKEP__PUBLISH_MODE__PUBLISH_INGRESS)
         first++;
-    add_ports(w, &p,
+    add_check(w, "Ports", &p,
               arena_printf(
                   w->a, "%u%s published on %s%s", endpoint->ports[first]->published_port,
                   endpoint->n_ports > 1 ? " and others are" : " is", why_count(w->a, open, "node"),

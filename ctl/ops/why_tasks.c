@@ -3,11 +3,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/text.h"
 #include "ctl/ops/why_internal.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
-#define BACKOFF_MAX_NS (60 * TEXT_NS_PER_S)
 
 const char *why_task_label(struct arena *a, const struct why_facts *f, const Skep__Task *t)
 {
@@ -80,20 +78,6 @@ static const char *progress_text(const struct why_facts *f, const Skep__Task *t,
     return "the container is being started";
 }
 
-static const char *restart_note(struct arena *a, const struct why_facts *f, const Skep__Task *t)
-{
-    const Skep__RestartPolicy *policy = f->service->spec->task->restart;
-    int64_t delay = policy != NULL ? policy->delay : 0;
-    char mem[TEXT_SHORT_MAX];
-
-    if (t->desired_state != S(READY))
-        return arena_printf(a, "restart %" PRIu64 " is under way", t->restarts);
-    for (uint32_t i = 1; i < t->failures && delay < BACKOFF_MAX_NS; i++)
-        delay = MIN(2 * delay, BACKOFF_MAX_NS);
-    return arena_printf(a, "restart %" PRIu64 " follows after a %s of %s", t->restarts,
-                        t->failures > 1 ? "back-off" : "delay", text_format_duration(mem, delay));
-}
-
 static struct why_slot slot_of(struct arena *a, const struct why_facts *f,
                                const struct verdict_replica *r)
 {
@@ -115,7 +99,9 @@ static struct why_slot slot_of(struct arena *a, const struct why_facts *f,
     else if (r->cause.task != t && task_error(t)[0] != '\0')
         slot.cause = arena_printf(a, "%s; the task before it ended: %s", task_error(t), slot.cause);
     else if (r->cause.task != t)
-        slot.note = restart_note(a, f, t);
+        slot.note =
+            arena_printf(a, "restart %" PRIu64 " %s", t->restarts,
+                         t->desired_state == S(READY) ? "waits for its delay" : "is under way");
     return slot;
 }
 

@@ -1,21 +1,27 @@
 #include "ctl/show/last_lines.h"
 
+#include <string.h>
+
 #include "common/model/task.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ops/task_output.h"
 #include "ctl/show/terminal.h"
 
-enum { READ_MS_MAX = 15 * 1000 };
-
-static void print_line(void *ctx, const char *data, size_t size)
-{
-    (void)fprintf(ctx, "  | %.*s\n", (int)size, data);
-}
+enum { LINES_MAX = 20, READ_MS_MAX = 15 * 1000, LIST_AGE_MS = 1000 };
 
 static int print_log(struct ctl *c, const char *id, enum task_output_source source, struct err *e)
 {
-    const struct task_output o = { id, LAST_LINES_MAX, READ_MS_MAX, print_line, c->err, source };
+    const struct task_output o = { id, LINES_MAX, READ_MS_MAX, source };
+    struct strings lines = { 0 };
+    int rc = task_output_read(ctl_context(c), &o, &lines, e);
 
-    return task_output_read(ctl_context(c), &o, e);
+    for (size_t i = 0; i < lines.count; i++) {
+        (void)fprintf(c->err, "  | %s", c->err_terminal == NULL ? lines.items[i] : "");
+        if (c->err_terminal != NULL && fflush(c->err) == 0)
+            terminal_put_log(c->err_terminal, lines.items[i], strlen(lines.items[i]));
+        (void)fputc('\n', c->err);
+    }
+    return rc;
 }
 
 void last_lines_print(struct ctl *c, const char *task_id)
@@ -46,4 +52,25 @@ void last_lines_print(struct ctl *c, const char *task_id)
     if (rc < 0)
         (void)fprintf(c->err, "Cannot read the log of task %.12s: %s\n", task_id,
                       err_message(&e, rc));
+}
+
+void last_lines_advise(struct ctl *c, const struct strings *service_ids)
+{
+    const Skep__ProblemListResponse *list = NULL;
+    const Skep__Problem *next = NULL;
+    struct err e = { 0 };
+
+    /* A large cluster's list may be from before the failure. */
+    for (int again = 0; again < 2 && next == NULL; again++) {
+        if ((again && client_sleep(c->client, LIST_AGE_MS, &e) < 0) ||
+            problems_get(ctl_context(c), &list, &e) < 0)
+            return;
+        for (size_t i = 0; i < list->n_open; i++) {
+            if (strings_has(service_ids, list->open[i]->id))
+                next = problem_to_follow(next, list->open[i]);
+        }
+    }
+    (void)fflush(c->out);
+    if (next != NULL)
+        (void)fprintf(c->err, PROBLEM_NEXT "%s\n", problem_safe(&c->arena, next->command));
 }

@@ -1,12 +1,13 @@
-/* Prints the end of a failed task's log, which usually says why it failed. */
+/* Ends a failed command with what a task has logged, and with the leader's advice. */
 #ifndef SKEP_CTL_SHOW_LAST_LINES_H
 #define SKEP_CTL_SHOW_LAST_LINES_H
 
 #include "ctl/cli/cli.h"
 
-enum { LAST_LINES_MAX = 20 };
-
 /* Writes the task's error and its last log lines to standard error, or why they cannot be read. */
 void last_lines_print(struct ctl *c, const char *task_id);
+/* Writes the command of these services' problems, as `status` and `why` have it, if there is one.
+ */
+void last_lines_advise(struct ctl *c, const struct strings *service_ids);
 
 #endif

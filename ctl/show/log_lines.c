@@ -100,7 +100,7 @@ static const char *host_of(struct log_lines *l, struct log_gap gap)
 
 static void print_message(struct log_lines *l, const Skep__LogMessage *m)
 {
-    bool to_stderr = l->as_compose ? l->to_stderr : m->is_stderr;
+    bool to_stderr = !l->as_compose && m->is_stderr;
     FILE *out = to_stderr ? l->c->err : l->c->out;
     FILE *terminal = to_stderr ? l->c->err_terminal : l->c->out_terminal;
     const struct source *s = source_of(l, m);

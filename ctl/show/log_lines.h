@@ -14,7 +14,7 @@ struct log_lines {
     /* Returns the label of a line's task, or NULL to leave the task out. */
     const char *(*label)(struct log_lines *l, struct context *scratch, const Skep__LogMessage *m);
     bool as_compose; /* the time follows the label, and a container's streams are one */
-    bool sorted, timestamps, no_label, to_stderr;
+    bool sorted, timestamps, no_label;
     size_t width; /* of the widest label so far */
 
     struct log_reader *reader;

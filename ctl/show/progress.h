@@ -53,7 +53,7 @@ void progress_bar(char *mem, size_t size, uint32_t step, uint32_t steps, size_t 
     "it with 'ctl service rollback %s'.\n"
 
 /* Takes the name of a service and what it waits for. */
-#define DEPENDENT_ADVICE "Service %s: %s. It goes on after 'ctl service promote'.\n"
+#define DEPENDENT_ADVICE "Service %s: %s. It goes on after that promotion.\n"
 
 /* Takes the service's name and the message of its update. */
 #define HELD_NOTICE "The update of %s is still paused: %s\n"
@@ -66,6 +66,7 @@ struct progress_options {
     const char *ref; /* as the user called it, for hints */
     bool quiet;
     bool rollback_asked; /* a rollback is what was asked for, so it is no failure */
+    bool judged;         /* the verdict on a release follows, and has the advice */
     bool awaits_rules;   /* see rules_wait.h */
     int64_t timeout_ns;  /* 0 = as long as it takes */
     uint64_t changed_ms; /* when it was, with others that were waited for before; 0 = just now */

@@ -104,6 +104,12 @@ static void show_progress(struct waiting *w)
         screen_set(&w->screen, &p->lines[i]);
 }
 
+static void advise(struct waiting *w)
+{
+    if (!w->o->judged)
+        last_lines_advise(w->c, &w->tracker.service_ids);
+}
+
 static int paused_status(struct waiting *w)
 {
     if (w->now.verdict.update == UPDATE_CANARY) {
@@ -112,6 +118,7 @@ static int paused_status(struct waiting *w)
         return 0;
     }
     w->outcome = OUTCOME_PAUSED;
+    advise(w);
     return ctl_fail(w->c, "service %s paused: %s",
                     service_in_rollback(w->now.service) ? "rollback" : "update",
                     w->now.verdict.update_cause.text);
@@ -163,6 +170,7 @@ static int converged_status(struct waiting *w)
         return 0;
     }
     w->outcome = OUTCOME_ROLLED_BACK;
+    advise(w);
     return ctl_fail(w->c, "service rolled back: %s", u->message);
 }
 

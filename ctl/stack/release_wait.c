@@ -125,6 +125,9 @@ static int look_at_verdict(struct watch *watch, struct context *scratch, struct 
     }
     if (r->failed_node[0] == '\0')
         w->watched_ms = now_ms;
+    else if (is_suspended(r) && (seen == NULL || !is_suspended(seen)) && w->c->err_terminal != NULL)
+        (void)fprintf(w->c->err, "Waiting to go on with the watch, because %s.\n",
+                      terminal_line(scratch->arena, r->reason));
     rc = find_service(w, scratch, service_awaits_promotion, &canary, e);
     watch->done = canary != NULL || now_ms >= w->watched_ms + SUSPENDED_MS;
     if (!w->told && !w->start_failed && !watch->done && r->state == RELEASE(WATCHED))
@@ -213,8 +216,8 @@ static void print_requests(struct ctl *c, const Skep__Release *r)
             take_request(&c->arena, answer->messages[i], &lines);
     }
     log_reader_free(reader);
-    (void)fprintf(c->err, "Requests failed; \"ctl route logs '%s'\" lists them%s\n",
-                  terminal_line(&c->arena, r->failed_routes[0]), lines.count > 0 ? ":" : ".");
+    if (lines.count > 0)
+        (void)fprintf(c->err, "Requests that have failed:\n");
     for (size_t i = 0; i < lines.count; i++)
         (void)fprintf(c->err, "  | %s\n", terminal_line(&c->arena, lines.items[i]));
 }
@@ -237,8 +240,7 @@ static int fail(struct waiter *w, struct err *e)
         watch_run(ctl_context(c), &watch, e, "the former version of %s", w->d->plan.stack.name);
 
     if (w->stuck != NULL && r->rollback != ROLLBACK(UNPROVEN))
-        (void)fprintf(c->err, "The former version of %s does not run yet; see 'ctl why %s'.\n",
-                      w->stuck, w->stuck);
+        (void)fprintf(c->err, "The former version of %s does not run yet.\n", w->stuck);
     /* The verdict replaces what the wait for the single services has found. */
     c->report.outcome = back && rc == 0 && w->stuck == NULL ? OUTCOME_ROLLED_BACK : OUTCOME_PAUSED;
     const bool serves =
@@ -249,7 +251,7 @@ static int fail(struct waiter *w, struct err *e)
                    terminal_line(&c->arena, r->reason));
 }
 
-int release_wait(const struct release_wait *o, struct err *e)
+static int await_verdict(const struct release_wait *o, struct err *e)
 {
     struct ctl *c = o->deployment->plan.stack.ctl;
     struct waiter w = { .d = o->deployment,
@@ -305,4 +307,17 @@ int release_wait(const struct release_wait *o, struct err *e)
                        r->number, w.d->plan.stack.name);
     c->report.outcome = OUTCOME_CONVERGED;
     return RELEASE_CAME_AGAIN;
+}
+
+int release_wait(const struct release_wait *o, struct err *e)
+{
+    struct ctl *c = o->deployment->plan.stack.ctl;
+    struct strings ids = { 0 };
+    const int rc = await_verdict(o, e);
+
+    for (size_t i = 0; i < o->deployment->made_count; i++)
+        strings_add(&c->arena, &ids, o->deployment->made[i]->id);
+    if (rc == -ERR_PRECONDITION)
+        last_lines_advise(c, &ids);
+    return rc;
 }

@@ -77,7 +77,7 @@ same "both are rolled out" "two second" "$(compose exec web cat /site/page /run/
 tasks=$(compose ps -q web)
 echo 'echo column is missing; exit 3' | put migrate.sh
 echo three | put site/page
-refuses "a failed migration prints its last lines" 'migrate-1 +\| column is missing' compose up -d
+refuses "a failed migration prints its last lines" '^  \| column is missing' compose up -d
 refuses "and is tried again by the next up" 'migrate did not complete: .*non-zero exit \(3\)' compose up -d
 same "the old version keeps running" "$tasks" "$(compose ps -q web)"
 echo 'exit 0 # repaired' | put migrate.sh

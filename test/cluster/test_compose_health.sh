@@ -64,7 +64,7 @@ echo SICK=1 | put .env
 output=$(compose up -d web 2>&1)
 same "an update that never becomes healthy fails" 1 $?
 says "it is paused" "web cannot start: unhealthy.*update is paused" echo "$output"
-says "the command names the way back" "'ctl stack rollback well'" echo "$output"
+says "the command names the way back" "^Next: ctl .*rollback .*well" echo "$output"
 eventually 10 "the old tasks keep all traffic" answers_are web "$both"
 check "the project is removed" compose down -v
 

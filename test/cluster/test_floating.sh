@@ -61,11 +61,11 @@ says "what-if says that a host's visitors would fail" "address of m1 itself woul
 refuses "a host's address is refused" "address of node m2" set_floating --floating-address 10.77.0.12
 refuses "and a subnet" "without a prefix" set_floating --floating-address 10.77.0.0/24
 check "an address of m2 that the cluster does not know yet" set_floating --floating-address fd77::12
-eventually 20 "is a problem" fails_with "node m2 has it as its own" ctl status
+eventually 20 "is a problem" fails_with "node m2 has it as its own" ctl status --details
 says_not "and no other host takes it" "fd77::12/" on_each 'm1 m3' ip -o addr
 refuses "a subnet's last address is refused" "the last address" set_floating --floating-address 10.77.0.255
 check "the client's address, with its prefix" set_floating --floating-address 10.77.0.200/24
-eventually 20 "is a problem too" fails_with "another machine .$(mac_of client). uses it" ctl status
+eventually 20 "is a problem too" fails_with "another machine .$(mac_of client). uses it" ctl status --details
 says_not "and no host takes it" "10.77.0.200/" on_each 'm1 m2 m3' ip -o addr
 check "it is removed" set_floating --floating-address ''
 check "an IPv4 address" set_floating --floating-address "$V4"
@@ -130,11 +130,11 @@ rmdir $files/running
 HOOK
 has_called() { [ "$(grep -cE "^$1 ($V4|$V6) $holder 10.77.0.1[12]$" "$files/calls")" -ge 2 ]; }
 check "a hook" set_floating --floating-hook cloud
-eventually 20 "is missed on the managers" fails_with "cannot move the floating address" ctl status
-eventually 20 "and fails for both addresses" fails_with "cannot send $V4 .*cannot send $V6" ctl status
+eventually 20 "is missed on the managers" fails_with "cannot move the floating address" ctl status --details
+eventually 20 "and fails for both addresses" fails_with "cannot send $V4 .*cannot send $V6" ctl status --details
 touch "$files/broken"
 for host in m1 m2 m3; do lab exec "$host" install -D "$files/hook" $HOOK; done
-eventually 40 "its failure is a problem" fails_with "status 3: the provider says no" ctl status
+eventually 40 "its failure is a problem" fails_with "status 3: the provider says no" ctl status --details
 rm "$files/broken"
 first=$(leader)
 eventually 40 "the leader calls it until it succeeds" has_called "$first"

@@ -41,7 +41,7 @@ check "and then w3" ctl node update --label-rm floating-address --availability p
 check "w1 is drained" ctl node update --availability drain w1
 eventually 60 "the address tries both, and steps back" calls_are 'w1 w2 w3 w1'
 for text in "w2 was refused by the provider" "w3 failed more requests" "run 'ctl cluster update --floating-address $V4'"; do
-    eventually 10 "status says: $text" sh -c "lab ctl status | tr -s ' \n' ' ' | tee /dev/stderr | grep -F \"$text\""
+    eventually 10 "status says: $text" sh -c "lab ctl status --details | tr -s ' \n' ' ' | tee /dev/stderr | grep -F \"$text\""
 done
 : >"$files/answers"
 eventually 60 "the visitors are served for longer than a look takes" serves 50

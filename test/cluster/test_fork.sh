@@ -8,7 +8,7 @@ on() { lab exec "$1" ctl "${@:2}"; }
 both() { lab "$1" m1 managerd && lab "$1" m2 managerd; } >/dev/null
 create() { echo data | on "$1" config create "$2" -; }
 has() { on "$1" config ls --stale --format '{{.Name}}' | grep -x "$2"; }
-reports() { { on "$1" status 2>&1 || true; } | tr -s '\n ' ' ' | grep -E "$2"; }
+reports() { { on "$1" status --details 2>&1 || true; } | tr -s '\n ' ' ' | grep -E "$2"; }
 # Copying over the files keeps their inodes, as a snapshot of the disk does.
 copy() { for host in m1 m2; do lab exec "$host" sh -c "cd /var/lib/skep && rm -f $2/wal-* && cp -aT $1 $2"; done; }
 

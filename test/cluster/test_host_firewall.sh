@@ -23,8 +23,8 @@ eventually 20 "the check finds nothing" is_clean
 
 check "a chain that forwards nothing" forward ""
 refuses "the check fails" "nftables drops" ctl network check
-eventually 40 "why names the fault for the mesh" why_says mesh "may not work on m1: nftables"
-check "and for the host's port" why_says host "may not work on m1: nftables"
+eventually 40 "why names the fault for the mesh" why_says mesh "[Nn]ftables"
+check "and for the host's port" why_says host "node m1 is impaired"
 check "follow the advice" follow_advice
 check "both ports work" both_work
 check "the check finds nothing" is_clean
@@ -40,7 +40,7 @@ eventually 20 "the check succeeds" ctl network check
 says "but it warns" "Warning: m1: the engine's firewall rules: missing.*systemctl restart docker" checked
 check "a new task" ctl service update -d --force host
 eventually 40 "why says what to do about its failure" why_says host "systemctl restart docker"
-eventually 20 "and about the failed update" why_says host "fault of its node.*update --force host"
+eventually 20 "and about the failed update" why_says host "update-failed"
 check "the engine restarts" eval "lab stop m1 dockerd && lab start m1 dockerd"
 check "the update is repeated" ctl service update -d --force host
 eventually 90 "both ports work" both_work

@@ -42,7 +42,7 @@ cache_size() { lab exec w1 curl -sSf --unix-socket /run/docker.sock http://local
 push_as() { lab docker m1 tag listed:1 "$1" && lab exec m1 ctl image push "$1"; }
 has_logged() { lab logs w1 agentd | grep -E "$1"; }
 is_away() { ctl node ls | grep -w "$1" | grep -qv Ready; }
-is_reported() { { ctl status || true; } | tee /dev/stderr | grep -E "damaged the image.* $1" >/dev/null; }
+is_reported() { { ctl status --details || true; } | tee /dev/stderr | grep -E "damaged the image.* $1" >/dev/null; }
 is_sound() { lacks "power cut" ctl node inspect w1; }
 is_only_on_m1() { [ "$(holders "$1")" = m1 ]; }
 # remove_as_advised NAME: follows the remedy on w1.

@@ -29,7 +29,7 @@ check "backups are set up" ctl backup configure "${access[@]}" --schedule @yearl
 check "a backup is made" ctl backup run
 refuses "a migration fails" "migrate" up 1
 refuses "and fails again" "Starting service shop_migrate" up 1
-says "why gives advice for a migration" "former files" echo "$(ctl why shop_migrate)"
+says_not "why advises no rollback, which would run a former migration" "rollback" echo "$(ctl why shop_migrate)"
 check "each up has run it once" runs "0 1 1"
 check "the data is restored" ctl backup restore --stack shop
 eventually 20 "the site is back, and the migration has not run" runs 0

@@ -48,5 +48,5 @@ eventually 30 "visitors come" has_visitors
 refuses "the release fails, but Skep deploys it again" "so Skep has deployed the release again" up 2
 eventually 20 "the new version serves" serves 2
 check "there was one rollback, and one step back" revisions 4
-refuses "status says why it stays" "the former version failed too" ctl status
+refuses "status says why it stays" "the former version failed too" ctl status --details
 finish

@@ -9,7 +9,7 @@ w1_is() { ctl node inspect --format '{{.Status.State}}' w1 | grep -x "$1"; }
 by_name() { in_task app m1 wget -q -T 3 -O - "http://$1/hostname"; }
 by_port() { lab exec m1 curl -sS -m 3 http://10.77.0.11:8080/hostname; }
 is_refused() { { by_name db 2>&1 || true; } | grep -E 'refused|No route|bad address'; }
-status_says() { { ctl status 2>&1 || true; } | tr -s ' \n' ' ' | grep "$1"; }
+status_says() { { ctl status --details 2>&1 || true; } | tr -s ' \n' ' ' | grep "$1"; }
 
 check "a network" ctl network create -d overlay back
 check "a server on w1" ctl service create --detach --no-resolve-image --name db --network back -p 8080:80 -l com.docker.stack.namespace=q \

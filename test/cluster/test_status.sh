@@ -42,7 +42,7 @@ ctl service run -d nightly >/dev/null
 ctl service update -d --no-resolve-image --args none-such web >/dev/null
 ctl service update -d --no-resolve-image --env-add A=1 canary >/dev/null
 eventually 60 "a kill for lack of memory" agree hungry out-of-memory 2 "^hungry .*out of memory"
-eventually 60 "its dependent names the cause" gives 2 "Dependencies .*hungry.*out of memory" service why later
+eventually 60 "its dependent names the cause" gives 2 "Dependencies .*hungry.*out-of-memory" service why later
 eventually 60 "a rolled-back update" agree web update-rolled-back 0 "Update .*roll"
 eventually 60 "a failing schedule" agree nightly schedule-failed 2 "^nightly .*the last run failed"
 eventually 60 "a schedule that hangs" agree hung schedule-hung 2 "^hung .*skipped"
@@ -58,7 +58,7 @@ lab stop m1 managerd
 lab exec m1 sh -c "mv $raft /var/tmp/raft && mkdir -m 700 $raft && mount -t tmpfs -o size=100m,mode=700 tmpfs $raft &&
     cp -a /var/tmp/raft/. $raft"
 lab start m1 managerd
-eventually 30 "the only manager says how to use a copy" gives 2 "no other manager.*--force-new-cluster" status
+eventually 30 "the only manager says how to use a copy" gives 2 "no other manager.*--force-new-cluster" status --details
 feed=$(lab exec m1 bash <<'END'
 read -r address < <(exec ctl ui --listen 127.0.0.1:8399 2>/dev/null)
 for _ in {1..30}; do
@@ -78,7 +78,7 @@ eventually 60 "a service works there" gives 0 "^lasting works" service why lasti
 lab exec m1 sh -c "cat /dev/zero >$raft/.fill; for i in \$(seq 120); do
     head -c 450000 /dev/urandom | ctl config create c\$i - || break; done" >/dev/null 2>&1
 eventually 60 "a manager's full disk" listed m1 manager-disk-full
-check "status says that the reserve is in use" gives 2 "Failures are still handled" status
+check "status says that the reserve is in use" gives 2 "Failures are still handled" status --details
 says_not "so nothing is frozen" frozen ctl info
 refuses "an update" "disk is full: .*drains" ctl service scale -d lasting=2
 check "a container crashes" lab docker m1 kill "$(lab docker m1 ps -q --filter name=lasting)"

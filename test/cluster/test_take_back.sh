@@ -39,7 +39,7 @@ says "which names the verdict" 'revision 3 of site was taken back, because' echo
 says "a failed request" 'GET site.test/ 500' echo "$output"
 says "and the new task's last line" 'answers with 500' echo "$output"
 check "the former version serves" answers 201
-says "the status says why" 'requests to https://site.test failed' echo "$(ctl status)"
+says "the status says why" 'requests to https://site.test failed' echo "$(ctl status --details)"
 says "a second attempt gets a warning" 'has not passed before' up 500 --dry-run
 check "the former files deploy" up 201
 says_not "which ends the problem" 'rolled back' echo "$(ctl status --format '{{range .Problems}}{{.Summary}}{{end}}')"

@@ -32,7 +32,7 @@ no_container() { no_output lab docker w1 ps -aq; }
 start_and_stop() { compose up -d --wait && compose exec -T db sh -c 'echo kept >/data/proof' && compose down --yes; }
 fill_blocks() { on_w1 "cat /dev/zero >>$data/big; sync; while echo x >\$(mktemp -p $data); do :; done; sync" 2>/dev/null; }
 fill_inodes() { on_w1 "cd $data || exit; seq 3000 | xargs touch; ! touch more" 2>/dev/null; }
-status_says() { ctl status | tr -s ' \n' ' ' | grep -E "$1"; }
+status_says() { ctl status --details | tr -s ' \n' ' ' | grep -E "$1"; }
 
 check "w1 has a small disk" small_disk || finish
 for lack in "blocks:little space" "inodes:few inodes"; do

@@ -169,6 +169,23 @@ def printed_commands(text):
     return [shlex.split(command)[1:] for command in dict.fromkeys(map(''.join, found))]
 
 
+def advice(text):
+    """Returns the commands that an output advises. Up to 0.6.0 they stand in its sentences."""
+    return printed_commands('\n'.join(re.findall(r'^ *Next: [^\r\n]*', text, re.MULTILINE)) or text)
+
+
+def differing_advice(up, status, whys):
+    """Compares the outputs after a release. `whys` maps each paused service's command to what `why` has printed."""
+    cures = [words for command in whys for words in printed_commands(command) if not only_reads(words)]
+    changes = [words for words in printed_commands(up) if not only_reads(words)]
+    if cures and not (changes and all(words in cures for words in changes)):
+        return f'after a paused update "up" advises {changes}, but the leader {cures}'
+    for command, why in whys.items():
+        for words in printed_commands(command):
+            if words in cures and (advice(why) != [words] or words not in advice(status)):
+                return f'a paused update needs "{command}", but "why" advises {advice(why)}, "status" {advice(status)}'
+
+
 def only_reads(words):
     return bool(READS & set(words[:2])) or '--dry-run' in words
 

@@ -93,9 +93,12 @@ class Life(Steps):
             self.worked_at = time.time()
         return works
 
-    def problems(self):
+    def open_problems(self):
         [status] = self.laptop.ask('status')
-        return {f'{problem["Code"]} {problem["Name"]}' for problem in status['Problems']}
+        return status['Problems']
+
+    def problems(self):
+        return {f'{problem["Code"]} {problem["Name"]}' for problem in self.open_problems()}
 
     def story(self):
         [status] = self.laptop.ask('status', '--since', '1h')
@@ -132,7 +135,8 @@ class Life(Steps):
             nonlocal results
             results = self.diagnose()
             # Skep asks whether other data is intended, and the team has just checked it.
-            for words in judge.printed_commands(results[0].text):
+            details = [problem['Detail'] for problem in self.open_problems()] if results[0].status == 2 else []
+            for words in judge.printed_commands('\n'.join(details)):
                 if words[:2] == ['backup', 'accept']:
                     self.fail('advice', judge.refused(self.ctl(*words)))
             return not any(result.status for result in results) or self.lasting_problems >= self.problems() != set()
@@ -186,14 +190,25 @@ class Life(Steps):
         troubled = {host for host, number in self.troubled_hosts.items() if number >= self.number - 1}
         self.fail('story', judge.invented_event(self.requests(began - 15), entries, began, troubled))
 
+    def check_same_advice(self, up):
+        def paused():
+            return {problem['Name']: problem['Command'] for problem in self.open_problems()
+                    if problem['Code'] == 'update-failed' and problem.get('Command')}
+
+        services, status = paused(), self.laptop.run('status').text
+        whys = {command: self.laptop.run('why', name).text for name, command in services.items()}
+        if services and services == paused():
+            self.log('\n'.join(['$ ctl status, and ctl why', status, *whys.values()]))
+            self.fail('advice', judge.differing_advice(up, status, whys))
+
     def follow_advice(self):
-        """Pastes the commands that one of the outputs has, up to the first that changes something."""
+        """Pastes the commands that one of the outputs advises, up to the first that changes something."""
         texts = [text for text in [result.text for result in self.diagnose()] + [self.scene.failed_command]
-                 if judge.printed_commands(text)]
+                 if judge.advice(text)]
         before = self.problems(), self.are_served()
         text = random.Random(self.number).choice(texts or [''])
         self.log(f'The team reads:\n{text}')
-        for words in judge.printed_commands(text):
+        for words in judge.advice(text):
             if judge.only_reads(words):
                 self.fail('advice', judge.refused(self.ctl(*words, seconds=20)))
             elif not judge.GIVES_UP & set(words):

@@ -85,6 +85,8 @@ class Steps:
             scene.given = was_given
         if result.status > 0:
             scene.failed_command = '\n'.join(result.text.splitlines()[-8:])
+            if scene.is_alone and re.search('is paused|has failed, because', scene.failed_command):
+                self.check_same_advice(scene.failed_command)
         scene.is_team_at_fault |= result.status > 0
         scene.needs_correction |= result.status != 0
         scene.is_safe = is_plain and (self.app['seamless'] or files == former)

@@ -83,6 +83,21 @@ class Rules(unittest.TestCase):
         self.assertIn('exits', judge.refused(printed((0, 'no such service'), status=1, words=['service', 'logs'])))
         self.assertIn('exits', judge.refused(printed((0, 'refused'), status=1, words=['stack', 'rollback'])))
 
+    def test_the_next_command_is_the_advice(self):
+        self.assertEqual(judge.advice("See 'ctl info'.\r\n    Next: ctl why web\r\n"), [['why', 'web']])
+        self.assertEqual(judge.advice("See 'ctl info'.\nNext: df -h\n"), [])
+        self.assertEqual(judge.advice("See 'ctl info'.\n"), [['info']])
+
+    def test_a_paused_update_has_one_command(self):
+        back = 'ctl service rollback --to 1 web'
+        same, other = f'Next: {back}\n', 'Next: ctl stack rollback shop\n'
+        self.assertIsNone(judge.differing_advice(same, 'Next: ctl why db\n' + same, {back: same}))
+        self.assertIsNone(judge.differing_advice('', '', {'ctl why web': ''}))
+        for up in ('', other, "Or run 'ctl service update web'.\n" + same):
+            self.assertIn('"up"', judge.differing_advice(up, same, {back: same}))
+        self.assertIn('"why"', judge.differing_advice(same, same, {back: other}))
+        self.assertIn('"status"', judge.differing_advice(same, '', {back: same}))
+
     def test_story_has_each_outage_at_its_time(self):
         requests = traffic((100, '201'), (20, '500'))
         release = entry(99, 'release', 'project shop was deployed')

@@ -224,7 +224,6 @@ static int prepare(struct session *s, Skep__ServiceSpec **ret, struct err *e)
         return rc;
     *ret = one_off_take(&u, &wait);
     rc = up_services(&u, e);
-    wait.stack = u.project.name;
     wait.since = u.deployment.there.version;
     return rc < 0 || u.services.count == 0 ? rc : wait_started(c, &wait, &exit_code, e);
 }

@@ -114,8 +114,7 @@ static int start_services(struct ctl *c, const struct deployed *d, bool restart,
                           struct err *e)
 {
     struct objects services = compose_without_one_offs(c, &d->selected), tasks = { 0 };
-    const struct wait_options o = { .stack = d->name,
-                                    .services = &services,
+    const struct wait_options o = { .services = &services,
                                     .since = d->all.version,
                                     .verify = !restart && flags_bool(c->flags, "wait"),
                                     .kills = kill_ms != UINT64_MAX,

@@ -226,8 +226,7 @@ static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
                                                .no_prefix = flags_bool(c->flags, "no-log-prefix"),
                                                .wait_ms = LOGS_WAIT_MS };
     struct follower follower = { u, is_attached(c), .verdict.deployment = &u->deployment };
-    struct wait_options o = { .stack = u->project.name,
-                              .services = &u->services,
+    struct wait_options o = { .services = &u->services,
                               .since = u->deployment.there.version,
                               .must_be_healthy = take_over_healthy(&u->taking),
                               .on_look = follow_start,

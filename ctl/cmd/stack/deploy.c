@@ -185,6 +185,7 @@ static int stack_deploy(struct ctl *c)
     for (size_t i = 0; i < d.made_count && !flags_bool(c->flags, "detach"); i++) {
         struct progress_options o = { .service_id = d.made[i]->id,
                                       .notices = &notices,
+                                      .judged = d.protects,
                                       .ref = d.plan.services.items[i]->annotations->name,
                                       .quiet = flags_bool(c->flags, "quiet"),
                                       .changed_ms = changed_ms,

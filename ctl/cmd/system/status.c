@@ -13,8 +13,7 @@
 #include "ctl/show/output.h"
 
 enum { EXIT_FAULTY = 2, EXIT_UNSURE = 3 };
-enum { SHORT_LIST_MAX = 6 }; /* it fits on the screen with all details */
-enum { OPEN_SHOWN_MAX = 8, DETAILS_MAX = 4, RECENT_MAX = 3, UNCHECKED_MAX = 3 };
+enum { OPEN_SHOWN_MAX = 8, EXPLAINED_MAX = 5, RECENT_MAX = 3, UNCHECKED_MAX = 3 };
 
 static int exit_status(const Skep__ProblemListResponse *list)
 {
@@ -63,24 +62,26 @@ static void print_rest(FILE *out, size_t count, size_t shown)
 
 static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
 {
-    size_t shown = MIN(list->n_open, (size_t)OPEN_SHOWN_MAX);
-    size_t detailed = shown <= SHORT_LIST_MAX ? shown : DETAILS_MAX;
+    const bool in_full = flags_bool(c->flags, "details");
+    const size_t shown = in_full ? list->n_open : MIN(list->n_open, (size_t)OPEN_SHOWN_MAX);
     char ago[TEXT_SHORT_MAX];
 
-    if (shown > 0)
-        (void)fputc('\n', c->out);
     for (size_t i = 0; i < shown; i++) {
         const Skep__Problem *p = list->open[i];
 
-        (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p),
-                      problem_headline(&c->arena, p),
+        (void)fprintf(c->out, "%s  %-9s %s (began %s)\n", i == 0 ? "\n" : "",
+                      problem_severity_name(p), problem_headline(&c->arena, p),
                       text_format_ago(ago, MAX(list->now - p->started_at, 0)));
-        if (i < detailed && p->detail[0] != '\0')
-            (void)fprintf(c->out, "  %-9s %s\n", "", problem_safe(&c->arena, p->detail));
+        if (!in_full && i >= EXPLAINED_MAX)
+            continue;
+        (void)fprintf(c->out, "%12s%s\n", "", problem_explanation(&c->arena, p, in_full));
+        if (p->command[0] != '\0')
+            (void)fprintf(c->out, "%12s" PROBLEM_NEXT "%s\n", "",
+                          problem_safe(&c->arena, p->command));
     }
-    if (detailed < shown && shown == list->n_open + list->open_omitted)
-        (void)fprintf(c->out, "  for the other details, see 'ctl status --format json'\n");
     print_rest(c->out, list->n_open + list->open_omitted, shown);
+    if (!in_full && (shown > EXPLAINED_MAX || (shown > 0 && c->out_terminal != NULL)))
+        (void)fprintf(c->out, "  for details, see 'ctl status --details'\n");
 }
 
 static bool lacks_verdicts(struct ctl *c)
@@ -181,13 +182,15 @@ static int system_status(struct ctl *c)
 const struct cmd command_status = {
     .name = "status", .run = system_status,
     .summary = "Show what is wrong in the cluster",
-    .details = "Lists the open problems, the worst first, and those that ended in the last hour. With a time, it tells "
-               "what happened then instead of the latter, up to 30 days back. The exit status is 0 "
+    .details = "Lists the open problems, the worst first, each with its cause and the next command, and those that "
+               "ended in the last hour. With a time, it tells what happened then instead of the latter, "
+               "up to 30 days back. The exit status is 0 "
                "if the cluster is healthy, 2 if something has failed, 3 if something only waits or was not checked, "
                "and 1 if the command itself failed.",
     .examples = EXAMPLE("See what is wrong now", "ctl status")
                 EXAMPLE("See what happened during the night", "ctl status --since 12h"),
-    OPTIONS(STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
+    OPTIONS(BOOL("details", 0, "Show all that is known of every open problem"),
+            STR("format", 0, NULL, NULL, "Print \"json\", or use the given Go template", "json"),
             STR("since", 0, NULL, NULL, "Tell what happened since a timestamp or a duration ago (\"12h\")", NULL),
             STR("until", 0, NULL, NULL, "Tell what happened before a timestamp or a duration ago", NULL)),
 };

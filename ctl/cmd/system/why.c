@@ -3,6 +3,7 @@
 
 #include "common/json_member.h"
 #include "ctl/cmd/cmd.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ops/task.h"
 #include "ctl/ops/why.h"
 #include "ctl/show/output.h"
@@ -40,6 +41,8 @@ static void print_answer(FILE *out, const json_t *answer)
                       json_member_text(failure, "Ago"), json_member_text(failure, "Error"));
     print_list(out, "  | ", failure, "Output");
     print_list(out, "Not checked:  ", answer, "NotChecked");
+    if (json_member_text(answer, "Command")[0] != '\0')
+        (void)fprintf(out, "\n" PROBLEM_NEXT "%s\n", json_member_text(answer, "Command"));
 }
 
 static int run(struct ctl *c,
@@ -68,33 +71,11 @@ static int run(struct ctl *c,
     return status;
 }
 
-/* Tells whether a volume or a node has exactly this name. */
-static bool is_named(struct context *c, Skep__Kind kind, const char *name)
-{
-    struct objects list;
-
-    if (object_list(c, kind, NULL, &list, NULL) < 0)
-        return false;
-    for (size_t i = 0; i < list.count; i++) {
-        const Skep__Object *o = list.items[i];
-
-        if (strcmp(kind == SKEP__KIND__KIND_NODE ? node_name(o->node)
-                                                 : o->volume->spec->annotations->name,
-                   name) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* Returns advice for a name that is not the short name of a service either. */
 static const char *other_meaning(struct context *c, const char *ref, const struct objects *services)
 {
     size_t size = strcspn(ref, ".");
 
-    if (is_named(c, SKEP__KIND__KIND_VOLUME, ref))
-        return "it is a volume, whose problems 'ctl status' shows";
-    if (is_named(c, SKEP__KIND__KIND_NODE, ref))
-        return "it is a node, whose problems 'ctl status' shows";
     for (size_t i = 0; i < services->count; i++) {
         const char *name = service_name(services->items[i]->service);
 
@@ -108,7 +89,7 @@ static const char *other_meaning(struct context *c, const char *ref, const struc
                 "for a project or stack, run 'ctl status', or name one service, as in 'ctl why %s'",
                 name);
     }
-    return "'ctl service ls' lists the services";
+    return "'ctl service ls' lists the services; for a node or volume, see 'ctl status --details'";
 }
 
 /* Reports that nothing has this name. In a Compose project people know a service by its short name,

@@ -49,7 +49,6 @@ void release_list_members(struct release_look *l)
                                           : NULL;
 
             m.former = r != NULL ? r->spec : m.former;
-            m.former_number = r != NULL ? then->number : m.former_number;
         }
         m.changed = differs(m.former, m.service->spec);
         m.runs_once =

@@ -1,6 +1,7 @@
 /* Gathers the facts about an open release, and takes the step that rule.c chooses. */
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/node.h"
 #include "common/model/reason.h"
 #include "common/model/service.h"
 #include "common/text_list.h"
@@ -159,9 +160,10 @@ static void abandon_for_host(const struct release_look *l, const Skep__Node *hos
 
     if (failing != NULL && l->release->n_notes == 0)
         release_note(l, arena_printf(l->arena, "Warning: %s.", failing));
-    release_abandon(
-        l, arena_printf(l->arena, "host %s failed meanwhile; see 'ctl status'",
-                        host != NULL ? object_name(&host->base) : l->release->failed_node));
+    release_abandon(l,
+                    arena_printf(l->arena, "host %s %s meanwhile",
+                                 host != NULL ? object_name(&host->base) : l->release->failed_node,
+                                 node_is_shutting_down(host) ? "shut down" : "failed"));
 }
 
 /* A suspended release is stored as unjudged, so that clients of 0.6.0 do not wait for the host. */
@@ -193,11 +195,7 @@ static void leave_failed(const struct release_look *l, struct store_tx *tx)
     Skep__Release *r = l->release;
 
     r->state = RELEASE(FAILED);
-    release_note(l, arena_printf(l->arena,
-                                 "It is not taken back, because the former version failed too. "
-                                 "Deploy a correction, or choose a revision from 'ctl stack "
-                                 "history %s'.",
-                                 l->history->stack));
+    release_note(l, "It is not taken back, because the former version failed too.");
     EACH_MEMBER (m, l) {
         if (m->changed && m->former != NULL && !m->runs_once && !store_tx_full(tx) &&
             service_update_state(m->service) == SKEP__UPDATE_STATUS__STATE__COMPLETED &&

@@ -31,7 +31,6 @@ struct release_fault {
 struct release_member {
     const Skep__Service *service;
     const Skep__ServiceSpec *former; /* NULL: the service is new */
-    uint64_t former_number;          /* in the service's own history */
     bool changed, runs_once;
 };
 

@@ -14,8 +14,7 @@ void release_end_rollback(const struct release_look *l, bool serves, const char 
     ASSERT(r->rollback == ROLLBACK(RETURNING));
     r->rollback = serves ? ROLLBACK(HELPED) : ROLLBACK(UNPROVEN);
     if (failure != NULL)
-        text = arena_printf(l->arena, "The former version of %s does not run; see 'ctl why %s'.",
-                            failure, failure);
+        text = arena_printf(l->arena, "The former version of %s does not run.", failure);
     else if (r->state == RELEASE(FAILED))
         return; /* the part that stays may be what fails */
     else if (failing != NULL && r->n_failed_routes > 0)
@@ -95,15 +94,6 @@ void release_undo_rollback(const struct release_look *l, struct store_tx *tx)
     store_tx_author(tx, "", r->batch); /* the new revision belongs to the same command */
     if (r->state == RELEASE(TAKEN_BACK))
         r->n_notes = 0; /* they said what stays */
-    EACH_MEMBER (m, l) {
-        const Skep__UpdateConfig *update = m->service->spec->update;
-
-        if (update != NULL && update->canary > 0)
-            release_note(
-                l,
-                arena_printf(l->arena, "If %s waits at its canaries, run 'ctl service promote %s'.",
-                             object_name(&m->service->base), object_name(&m->service->base)));
-    }
     release_note(l, arena_printf(l->arena, "%s, so Skep has deployed the release again.", worse));
     r->number = release_last_entry(l->history)->number + 1;
     r->reason = (char *)"";

@@ -1,6 +1,5 @@
 /* Returns a project to the revision before its release, in one transaction, as far as that cannot
  * harm its data or open its routes. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "common/message.h"
@@ -191,20 +190,13 @@ static bool returns(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then
 static void hold(const struct release_look *l, const struct release_member *m, const char *why,
                  struct store_tx *tx)
 {
-    const char *name = object_name(&m->service->base);
+    const bool pauses = m->former != NULL && !service_is_job(m->service->spec);
 
     l->release->state = RELEASE(FAILED);
-    if (m->former == NULL || service_is_job(m->service->spec)) {
-        release_note(l, arena_printf(l->arena, "%s stays, because %s.", name, why));
-        return;
-    }
-    release_note(
-        l, arena_printf(l->arena,
-                        "%s is paused, because %s. To go on, deploy a correction or run 'ctl "
-                        "service update %s'. To go back, run 'ctl service rollback --to %" PRIu64
-                        " %s', which leaves the data as it is.",
-                        name, why, name, m->former_number, name));
-    release_pause(l, m, why, tx);
+    release_note(l, arena_printf(l->arena, "%s %s, because %s.", object_name(&m->service->base),
+                                 pauses ? "is paused" : "stays", why));
+    if (pauses)
+        release_pause(l, m, why, tx);
 }
 
 static void watch_return(const struct release_look *l)
@@ -295,8 +287,8 @@ void release_take_back(const struct release_look *l, struct store_tx *tx)
         else if (m->changed && m->runs_once)
             release_note(
                 l, arena_printf(l->arena,
-                                "%s keeps its new version, so that it does not run again. What it "
-                                "has done to the data stays.",
+                                "%s is not rolled back, because that would run its former version. "
+                                "Any changes that it has made to the data stay.",
                                 object_name(&m->service->base)));
     }
 }

@@ -34,4 +34,4 @@ self_signed() {
 }
 
 # reports SERVICE TEXT: both `service why` and `status` name the fault, and exit with a failure.
-reports() { fails_with "$2" ctl service why "$1" && fails_with "$2" ctl status; }
+reports() { fails_with "$2" ctl service why "$1" && fails_with "$2" ctl status --details; }

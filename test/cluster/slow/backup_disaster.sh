@@ -65,7 +65,7 @@ shop_is_back m1
 check "add a receiver" ctl notify add --name added --after 2s "http://$CLIENT_ADDRESS:8080/inbox/token"
 refuses "it tests no receiver" rehearsal ctl notify test added
 refuses "it makes no backup" rehearsal ctl backup run
-eventually 60 "status has a problem" fails_with broken ctl status
+eventually 60 "status has a problem" fails_with broken ctl status --details
 sleep 20 # A message or an order would follow in this time.
 same "nothing was written to the repository" "$writes" "$(s3_writes)"
 same "no certificate was ordered" 1 "$(lab acme orders)"

@@ -39,7 +39,7 @@ leave_lock() {
 # the status, because its error may quote the output of a service.
 is_reported() {
     refuses "the $2 fails, and says why" "$1" ctl backup "$2"
-    eventually 30 "status says so" fails_with "$1" ctl status
+    eventually 30 "status says so" fails_with "$1" ctl status --details
     eventually 60 "a message says so" got_message "$1|has a failed backup"
     says_not "no message has a secret" 'hush|PRIVATE KEY' cat "$outside/inbox"
 }

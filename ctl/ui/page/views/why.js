@@ -9,7 +9,7 @@ import { remote } from './remote.js';
 /**
  * @typedef {{Name: string, Status: string, Text: string, Details: string[]}} Check
  * @typedef {{TaskID: string, Task: string, Time: string, Error: string, Output: string[] | null}} Failure
- * @typedef {{Status: string, Verdict: string, Checks: Check[], LastFailure: Failure | null, NotChecked: string[]}} Why
+ * @typedef {{Status: string, Verdict: string, Checks: Check[], LastFailure: Failure | null, NotChecked: string[], Command: string}} Why
  */
 
 // What agents see, such as a socket that opens after the start, causes no event. An answer that is
@@ -47,6 +47,7 @@ function answer(id, why) {
         h('a', { href: href('services', id, 'logs', failure.TaskID) }, failure.Task), ', ', timeAgo(failure.Time), `: ${failure.Error}`),
       Boolean(failure.Output?.length) && h('pre', null, failure.Output?.join('\n'))),
     why.NotChecked.map((text) => h('p', { class: 'muted small' }, `Not checked: ${text}`)),
+    Boolean(why.Command) && h('p', null, 'Next: ', h('code', null, why.Command)),
   ];
 }
 

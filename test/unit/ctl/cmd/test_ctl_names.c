@@ -245,9 +245,9 @@ TEST(why_says_what_else_a_name_is)
     RUN("why", "shop_db.9");
     HAS(last.err, "'ctl service ps shop_db' lists");
     RUN("why", "store");
-    HAS(last.err, "it is a volume");
+    HAS(last.err, "'ctl status --details'");
     RUN("why", "far");
-    HAS(last.err, "it is a node");
+    HAS(last.err, "'ctl status --details'");
     ck_assert_int_eq(last.status, CMD_EXIT_FAILED);
 }
 

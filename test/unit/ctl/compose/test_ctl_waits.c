@@ -4,8 +4,10 @@
 
 #include "ctl/compose/wait.h"
 #include "ctl/show/progress.h"
+#include "proto/problems.pb-c.h"
 #include "test/lib/ctl_fake.h"
 #include "test/lib/situations.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 #define S(name) SKEP__TASK_STATE__TASK_##name
@@ -18,6 +20,9 @@ struct ending {
     enum outcome outcome;
     char text[TEXT_BYTES]; /* both streams */
 };
+
+static Skep__ProblemListResponse *problems;
+static Skep__LogsReadResponse *logs;
 
 static bool service_waits(struct ctl *c, const Skep__Service *s, enum command command)
 {
@@ -52,8 +57,7 @@ static bool compose_waits(struct ctl *c, struct fake *k, const struct situation 
     struct situation_objects *deployed = situation_build(&k->arena, s);
     Skep__Object *items[2] = { deployed->all[ARRAY_LEN(deployed->nodes)] };
     struct objects services = { .count = 1, .items = items };
-    struct wait_options o = { .stack = "shop",
-                              .services = &services,
+    struct wait_options o = { .services = &services,
                               .since = SITUATION_BEFORE,
                               .verify = command == UP_WAIT,
                               .scales = command == UP_SCALE,
@@ -78,7 +82,7 @@ static bool compose_waits(struct ctl *c, struct fake *k, const struct situation 
 static struct ending wait_in(const struct situation *s, enum command command)
 {
     struct ending end = { 0 };
-    struct fake k = { .now_ms = 1 };
+    struct fake k = { .now_ms = 1, .problems = (const ProtobufCMessage *)problems, .logs = logs };
     struct situation_objects *o = situation_build(&k.arena, s);
     FILE *out = fmemopen(end.text, sizeof(end.text) - 1, "w");
     struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
@@ -210,6 +214,59 @@ TEST_LOOP(a_wait_says_how_it_ends, 0, ARRAY_LEN(endings))
 
     ck_assert_msg(end.outcome == endings[_i].outcome && strstr(end.text, endings[_i].says) != NULL,
                   "outcome %d: %s", (int)end.outcome, end.text);
+}
+
+TEST_LOOP(a_paused_update_ends_with_the_leaders_one_command, 0, 2)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation s = { WITH(AS_SERVER, 1, CRASHED(1)), U(PAUSED) };
+
+    problems = MESSAGE_NEW(&a, problem_list_response);
+    spec_set_all(
+        &problems->base, &a,
+        "open[0].id=other open[0].command=no open[0].remedy.method=METHOD_NODE_UPDATE "
+        "open[1].command=look open[2].command=back open[2].remedy.method=METHOD_NODE_UPDATE");
+    problems->open[1]->id = problems->open[2]->id = situation_build(&a, &s)->service->id;
+    const struct ending end = wait_in(&s, _i == 0 ? CREATE : UP_WAIT);
+
+    problems = NULL;
+    ck_assert_msg(strstr(end.text, "Next: back\nservice ") != NULL, "%s", end.text);
+    ck_assert_msg(strstr(end.text, "ctl ") == NULL, "%s", end.text);
+}
+
+static void log_line(struct arena *a, const char *line)
+{
+    Skep__LogMessage *m = MESSAGE_NEW(a, log_message);
+
+    m->data = (ProtobufCBinaryData){ strlen(line), (uint8_t *)arena_strdup(a, line) };
+    LIST_ADD(a, logs->n_messages, logs->messages, m);
+}
+
+TEST(a_failed_task_shows_each_error_once_and_the_one_before_its_shutdown)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation s = { WITH(AS_SERVER, 1, CRASHES(3)) };
+
+    logs = MESSAGE_NEW(&a, logs_read_response);
+    logs->done = true;
+    for (int i = 1; i <= 12; i++) {
+        log_line(&a, arena_printf(&a, "[20:05:%02d pid %d] Fatal: no table", i, 7 * i));
+        log_line(&a, "#0 index.php");
+    }
+    const struct ending repeats = wait_in(&s, UP);
+
+    for (int letter = 'a'; letter <= 'z'; letter++)
+        log_line(&a, arena_printf(&a, "stopping %c", letter));
+    const struct ending shutdown = wait_in(&s, UP);
+
+    logs = NULL;
+    ck_assert_msg(
+        strstr(repeats.text,
+               "exit 1\n  | [20:05:12 pid 84] Fatal: no table\n  | #0 index.php\nservice") != NULL,
+        "%s", repeats.text);
+    ck_assert_msg(strstr(shutdown.text, "no table\n  | stopping h\n") != NULL &&
+                      strstr(shutdown.text, "stopping z\nservice") != NULL,
+                  "%s", shutdown.text);
 }
 
 /* _i == 1: the task's image has a health check, which the task has passed. */

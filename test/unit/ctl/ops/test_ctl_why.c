@@ -169,7 +169,7 @@ TEST(a_restart_shows_the_failure_before_it)
     task->desired_state = S(READY);
     task->cause = SKEP__TASK_CAUSE__CAUSE_RESTARTED;
     task->restarts = task->failures = 3;
-    expect("failed", "non-zero exit (3); restart 3 follows after a back-off of 20s");
+    expect("failed", "non-zero exit (3); restart 3 waits for its delay");
     task->desired_state = task->status->state = S(RUNNING);
     task->running_at = facts.now_ns;
     expect("failed", "non-zero exit (3); restart 3 is under way");
@@ -230,6 +230,12 @@ TEST(the_leaders_problems_of_the_service_are_shown)
     ck_assert_uint_eq(expect("ok", "web works"), size);
     list.open[0]->id = web->id;
     expect("ok", "web crashed");
+    expect("ok", "web works: 1 task runs\""); /* a notice is no fault */
+    spec_set_all(&list.base, &fx.arena, "open[0].kind=service open[0].severity=WARNING");
+    expect("ok", "web works: 1 task runs, but service web crashed");
+    list.open[0]->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
+    expect("failed", "web has a problem: service web crashed");
+    list.n_open = 0;
     list.frozen = true;
     expect("waiting", "state is frozen");
 }
@@ -244,14 +250,7 @@ TEST(the_service_as_a_whole)
     update.state = SKEP__UPDATE_STATUS__STATE__PAUSED;
     update.message = fixture_str(&fx, "update paused due to failure");
     expect("failed", "web has a problem: update paused due to failure");
-    spec_set_all(&web->spec->base, &fx.arena,
-                 "annotations.labels[0].key=com.docker.stack.namespace "
-                 "annotations.labels[0].value=shop");
-    expect("failed", "ctl stack rollback shop");
-    facts.protects = true;
-    expect("failed", "ctl stack rollback shop");
-    spec_set_all(&web->spec->base, &fx.arena, "task.restart.condition=RESTART_NONE");
-    expect("failed", "the former files");
+    expect("failed", "\"Details\":[]}],"); /* only the leader advises */
     update.awaits_promotion = true;
     expect("waiting", "ctl service promote web");
     web->update_status = NULL;
@@ -259,6 +258,44 @@ TEST(the_service_as_a_whole)
     expect("stopped", "scaled to 0");
     web->run_state = SKEP__RUN_STATE__RUN_STOPPED;
     expect("stopped", "ctl service start web");
+}
+
+static Skep__ProblemListResponse *leader_lists(const char *fields)
+{
+    Skep__ProblemListResponse *list = MESSAGE_NEW(&fx.arena, problem_list_response);
+
+    spec_set_all(&list->base, &fx.arena, fields);
+    facts.problems = list;
+    return list;
+}
+
+TEST(the_one_command_is_the_leaders)
+{
+    Skep__ProblemListResponse *list = leader_lists(
+        "open[0].id=w1 open[0].code=node-unfit open[0].command=inspect open[1].id=web");
+
+    (void)add_task(1, S(RUNNING), "");
+    list->open[1]->command = (char *)"ctl why web";
+    list->open[1]->detail = (char *)"It is slow. See 'ctl why web'.";
+    expect("ok", "[\"It is slow.\"]");
+    expect("ok", "\"Command\":\"inspect\"");
+    list->open[1]->command = (char *)"logs";
+    expect("ok", "\"Command\":\"logs\"");
+    spec_set_all(&list->base, &fx.arena,
+                 "open[0].command=drain open[0].remedy.method=METHOD_NODE_UPDATE");
+    expect("ok", "\"Command\":\"drain\"");
+    spec_set_all(&list->base, &fx.arena,
+                 "open[1].command=back open[1].remedy.method=METHOD_NODE_UPDATE");
+    expect("ok", "\"Command\":\"back\"");
+}
+
+TEST(the_problem_of_an_awaited_service_is_shown)
+{
+    (void)add_task(1, S(PENDING), "waiting for service db to start, but db has failed");
+    (void)leader_lists(
+        "open[0].kind=service open[0].name=db open[0].summary=crashes open[0].command=logs");
+    expect("failed", "\"Dependencies\",\"Status\":\"note\",\"Text\":\"service db crashes");
+    expect("failed", "\"Command\":\"logs\"");
 }
 
 TEST(the_headline_names_a_rollback)
@@ -357,28 +394,25 @@ TEST(ports)
     expect("ok", "not on w2: down");
 }
 
-TEST(ports_are_not_ok_over_a_known_fault)
+TEST(a_host_matters_if_it_has_the_tasks_or_takes_the_visitors)
 {
-    Skep__ProblemListResponse list = SKEP__PROBLEM_LIST_RESPONSE__INIT;
-    Skep__NodeDescription *w2 = add_node("w2")->description;
+    Skep__ProblemListResponse *list =
+        leader_lists("open[0].kind=node open[0].id=w2 open[0].name=w2 open[0].code=node-impaired "
+                     "open[0].severity=WARNING open[0].summary=limps open[0].detail=nftables");
 
-    publish();
+    (void)add_node("w2");
     (void)add_task(1, S(RUNNING), "");
-    w2->degraded = w2->disk_full = fixture_str(&fx, "the disk is full");
-    expect("ok", "\"Ports\",\"Status\":\"ok\"");
-    w2->degraded = fixture_str(&fx, "nftables drops");
-    expect("ok", "1 task runs, but its ports may not work on w2");
-    expect("ok", "\"Ports\",\"Status\":\"note\",\"Text\":\"8080 is published");
+    expect("ok", "web works: 1 task runs\"");
+    publish();
+    expect("ok", "1 task runs, but node w2 limps");
     web->endpoint->ports[0]->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_HOST;
     expect("ok", "web works: 1 task runs\"");
-    w1->description->degraded = w2->degraded;
-    expect("ok", "may not work on w1: nftables drops");
-
-    w1->description->degraded = w2->degraded = fixture_str(&fx, "");
-    web->endpoint->ports[0]->publish_mode = SKEP__PUBLISH_MODE__PUBLISH_INGRESS;
-    facts.problems = &list;
-    spec_set_all(&list.base, &fx.arena, "open[0].id=web open[0].code=port-conflict");
-    expect("ok", "\"Ports\",\"Status\":\"note\",\"Text\":\"8080 is published");
+    spec_set_all(&list->base, &fx.arena, "open[0].id=w1 open[0].name=w1");
+    expect("ok", "[\"nftables\"]");
+    spec_set_all(&list->base, &fx.arena, "open[0].code=node-unfit open[0].severity=CRITICAL");
+    expect("ok", "web may have a problem: 1 task runs, but node w1 limps");
+    spec_set(&list->base, &fx.arena, "open[0].code=path-failing");
+    expect("ok", "web works: 1 task runs\""); /* it is in no network */
 }
 
 static void join_network(void)
@@ -493,16 +527,15 @@ TEST(a_service_whose_data_is_on_one_host_works_with_a_caveat)
     spec_set_all(&volume->base, &fx.arena,
                  "volume.spec.annotations.name=v volume.holder.node_id=w1 "
                  "volume.claims[0].service=web");
-    (void)expect("ok", "volume v is not mirrored yet");
-    (void)expect("ok", "but its data would not survive");
-    Skep__ProblemListResponse problems = SKEP__PROBLEM_LIST_RESPONSE__INIT;
-
+    (void)leader_lists("open[0].id=v open[0].code=volume-not-mirrored open[0].kind=volume "
+                       "open[0].name=v open[0].summary=waits open[0].severity=WARNING");
+    volume->volume->id = (char *)"v";
+    expect("ok", "but volume v waits");
     spec_set_all(&append(&facts.mirrors, SKEP__OBJECT__OBJECT__NOT_SET)->base, &fx.arena,
                  "mirror.id=m mirror.spec.annotations.name=web");
-    spec_set_all(&problems.base, &fx.arena,
-                 "open[0].id=m open[0].code=mirror-filling open[0].summary=overflows");
-    facts.problems = &problems;
-    (void)expect("ok", "but its mirror overflows");
+    (void)leader_lists("open[0].id=m open[0].kind=mirror open[0].name=web "
+                       "open[0].summary=overflows open[0].severity=WARNING");
+    expect("ok", "but mirror web overflows");
 }
 
 TEST(a_service_behind_a_failing_route_is_not_said_to_work)
@@ -512,24 +545,14 @@ TEST(a_service_behind_a_failing_route_is_not_said_to_work)
     (void)add_task(1, S(RUNNING), "");
     spec_set_all(&list->base, &fx.arena,
                  "open[0].code=requests-failing open[0].id=f open[0].name=front "
+                 "open[0].kind=service open[0].summary=fails open[0].severity=CRITICAL "
                  "suspects[0].front_id=f suspects[0].service_id=other");
     facts.problems = list;
     expect("ok", "web works");
     list->suspects[0]->service_id = web->id;
-    expect("ok", "web may have a problem: 1 task runs, but it may be why requests to front fail");
+    expect("ok", "web may have a problem: 1 task runs, but service front fails");
     list->suspects[0]->likely = true;
-    expect("failed", "web may have a problem");
-}
-
-TEST(an_unfit_host_is_named)
-{
-    (void)add_task(1, S(RUNNING), "");
-    spec_set_all(&w1->base, &fx.arena,
-                 "fitness.verdict=NO_TASKS fitness.fault=DISK fitness.reason=oops");
-    expect("ok", "w1 is unfit for tasks: oops");
-    spec_set(&w1->base, &fx.arena, "fitness.verdict=FIT");
-    web->spec->https = MESSAGE_NEW(&fx.arena, https_spec);
-    expect("ok", "may have a problem: 1 task runs, but w1 has a fault and still takes visitors");
+    expect("failed", "web has a problem: service front fails");
 }
 
 TEST(a_service_whose_visitors_may_not_arrive_is_not_said_to_work)
@@ -548,11 +571,12 @@ TEST(a_service_whose_visitors_may_not_arrive_is_not_said_to_work)
     expect("failed", "unpaid");
     list->open[0]->severity = SKEP__PROBLEM__SEVERITY__WARNING;
     expect("ok", "web works");
+    list->n_open = 0;
     spec_set_all(&list->base, &fx.arena, "floating[0].node_id=w1 floating[0].hostname=w1");
     expect("ok", "is moving to w1");
 }
 
-TEST(a_failing_hook_comes_before_the_records_that_wait_for_it)
+TEST(a_failing_hook_is_named_beside_the_records_that_wait_for_it)
 {
     Skep__ProblemListResponse *list = MESSAGE_NEW(&fx.arena, problem_list_response);
     Skep__RouteListResponse *routes = MESSAGE_NEW(&fx.arena, route_list_response);
@@ -563,10 +587,10 @@ TEST(a_failing_hook_comes_before_the_records_that_wait_for_it)
     routes->routes[0]->service_id = web->id;
     spec_set_all(&list->base, &fx.arena,
                  "open[0].code=floating-hook-failed open[0].severity=CRITICAL "
-                 "open[0].summary=fails open[0].detail=unpaid");
+                 "open[0].kind=cluster open[0].summary=fails open[0].detail=unpaid");
     facts.problems = list;
     facts.routes = routes;
-    expect("waiting", "web is waiting: the cluster fails. unpaid");
+    expect("waiting", ", and the cluster fails");
     list->open[0]->severity = SKEP__PROBLEM__SEVERITY__WARNING;
     expect("waiting", "[\"unpaid\"]");
 }

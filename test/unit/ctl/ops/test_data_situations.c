@@ -174,14 +174,23 @@ TEST_LOOP(why, 0, data_situation_count)
     (void)enter(&data_situations[_i]);
     if (store_service(f.s, "db") == NULL)
         return;
+    Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    struct problems p = { 0 };
+
+    problems_check(
+        &p, &(struct problem_facts){ .store = f.s, .health = &health, .now_ns = FAKE_NOW_NS });
+    manager.problems = &p.list->base;
     const char *answer = CTL("service", "why", "--format=json", "db");
 
-    says_if(s->protection == PROTECTION_MIRROR, answer, "would survive");
+    for (size_t i = 0; i < p.list->n_open; i++) {
+        const Skep__Problem *found = p.list->open[i];
+
+        if (strcmp(found->kind, "mirror") == 0 && store_service(f.s, "db")->spec->mirror != NULL)
+            says_if(true, answer, found->code);
+    }
+    says_if(s->protection == PROTECTION_MIRROR && s->problems == NULL, answer, "would survive");
     says_if(s->protection == PROTECTION_MIRROR_COMING, answer, "is not mirrored yet");
-    if (s->state == DATA_CLAIMED)
-        says_if(s->protection == PROTECTION_MIRROR_COMING ||
-                    s->protection == PROTECTION_MIRROR_UNSAFE,
-                answer, "would not survive");
+    problems_deinit(&p);
 }
 
 TEST(why_names_a_volume_that_has_opted_out_of_its_mirror)

@@ -114,16 +114,52 @@ TEST(many_problems_fit_on_one_screen)
                      arena_printf(&manager.arena, "open[%d].detail=x recent[%d].detail=x", i, i));
     list.open_omitted = 7;
     ck_assert_uint_le(expect(NULL, 3, "and 49 more"), 24);
+    ck_assert_uint_gt(expect("--details", 3, "and 7 more"), 100);
 }
 
-TEST(a_detail_is_shown_or_its_place_is_named)
+#define INDENT "\n            "
+
+static const struct {
+    const char *explanation, *command, *detail, *brief, *full;
+} problems[] = {
+    { "It is full.", "df -h", "It is full. It has 9 GB. See 'df -h'.",
+      INDENT "It is full." INDENT "Next: df -h\n",
+      INDENT "It is full. It has 9 GB." INDENT "Next: df -h\n" },
+    { "It is full.", "df", "It is full. Run 'df'. It has 9 GB.",
+      INDENT "It is full." INDENT "Next: df\n",
+      INDENT "It is full. It has 9 GB." INDENT "Next: df\n" },
+    { "", "df", "See 'df'. It has 9 GB.", INDENT "The cause is not known." INDENT "Next: df\n",
+      INDENT "It has 9 GB." INDENT "Next: df\n" },
+    { "", "df", "See 'df'.", INDENT "The cause is not known." INDENT,
+      INDENT "The cause is not known." INDENT },
+    { "", "", "", INDENT "The cause is not known.\n", INDENT "The cause is not known.\n" },
+    /* as a leader of 0.6.0 says it */
+    { "", "", "It is full. See 'df'.", INDENT "It is full. See 'df'.\n",
+      INDENT "It is full. See 'df'.\n" },
+};
+
+TEST_LOOP(a_problem_has_its_cause_and_one_command, 0, ARRAY_LEN(problems))
 {
-    for (int i = 0; i < 6; i++)
+    spec_set_all(&list.base, &manager.arena, "open[0].kind=node open[0].name=w1");
+    list.open[0]->explanation = (char *)problems[_i].explanation;
+    list.open[0]->command = (char *)problems[_i].command;
+    list.open[0]->detail = (char *)problems[_i].detail;
+    /* The headline and the remark on backups come first. */
+    ck_assert_uint_eq(expect(NULL, 3, problems[_i].brief), 5 + (problems[_i].command[0] != '\0'));
+    expect("--details", 3, problems[_i].full);
+    manager.terminal = true;
+    expect(NULL, 3, "for details, see 'ctl status --details'");
+}
+
+TEST(a_cause_is_shown_or_its_place_is_named)
+{
+    for (int i = 0; i < 5; i++)
         spec_set_all(&list.base, &manager.arena,
-                     arena_printf(&manager.arena, "open[%d].detail=detail%d", i, i));
-    expect(NULL, 3, "detail5");
-    spec_set_all(&list.base, &manager.arena, "open[6].detail=x");
-    expect(NULL, 3, "other details, see");
+                     arena_printf(&manager.arena, "open[%d].explanation=cause%d", i, i));
+    expect(NULL, 3, "cause4");
+    spec_set_all(&list.base, &manager.arena, "open[5].detail=cause5");
+    expect(NULL, 3, "for details, see");
+    expect("--details", 3, "cause5");
 }
 
 TEST_LOOP(info_warns_of_a_frozen_state, 0, 2)

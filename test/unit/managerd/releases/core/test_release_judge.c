@@ -272,7 +272,7 @@ TEST_LOOP(a_service_that_has_started_on_its_data_pauses, 0, 3)
     has_image("db", _i == 2 ? "db:1" : image);
     ck_assert(service_is_paused(world_service(w, "db")) == (_i != 2));
     if (_i != 2)
-        contains(release()->notes[0], "ctl service rollback --to 1 db");
+        contains(release()->notes[0], "db is paused, because its new version");
     scale("db", 0);
     visit(10);
     scale("db", 1);

@@ -103,7 +103,7 @@ TEST(the_judge_steps_back_only_once)
     broken = "web:1";
     await_rollback();
     ends_as(RELEASE(FAILED), "worker");
-    contains(last_note(), "ctl stack history shop");
+    contains(last_note(), "It is not taken back");
     const uint64_t number = protected_project(w->store, "shop")->seen_number;
 
     visit(200);
