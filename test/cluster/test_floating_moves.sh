@@ -40,7 +40,7 @@ check "w2 may have it" ctl node update --label-rm floating-address w2
 check "and then w3" ctl node update --label-rm floating-address --availability pause w3
 check "w1 is drained" ctl node update --availability drain w1
 eventually 60 "the address tries both, and steps back" calls_are 'w1 w2 w3 w1'
-for text in "w2 was refused by the provider" "w3 failed more requests" "run 'ctl cluster update --floating-address $V4'"; do
+for text in "w2 was refused by the provider" "w3 failed more requests" "ctl cluster update --floating-address $V4"; do
     eventually 10 "status says: $text" sh -c "lab ctl status --details | tr -s ' \n' ' ' | tee /dev/stderr | grep -F \"$text\""
 done
 : >"$files/answers"

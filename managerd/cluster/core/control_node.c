@@ -1,5 +1,6 @@
 /* Implements node update (availability, labels, promote, demote) and rm, with guards against losing
  * the last manager or the quorum. */
+#include <stdio.h>
 #include <string.h>
 
 #include "managerd/model/control.h"
@@ -96,7 +97,7 @@ int control_node_update(const struct control_env *env, const ProtobufCMessage *r
         return rc;
     store_tx_update(tx, &node.base, old->meta->version, 0);
     demote_alone(env, old, node.spec, tx);
-    subject->id = id_from_str(old->id);
+    (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", old->id);
     return 0;
 }
 

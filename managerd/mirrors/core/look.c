@@ -177,19 +177,17 @@ static bool differs(uint64_t stored, uint64_t now, uint64_t step)
     return (stored == 0) != (now == 0) || MAX(stored, now) - MIN(stored, now) >= step;
 }
 
-/* Tells whether the other side's state explains a missing link, so that advice about the firewall
- * would mislead. */
+/* Advice about the firewall is a guess unless both hosts have tried in vain, with sides that the
+ * leader admits. A host that has just booted has not tried for long. */
 static bool explains_silence(const struct look *l, const Skep__MirrorSide *side)
 {
-    const Skep__MirrorSide *active = mirror_active_side(l->m), *standby = mirror_standby_side(l->m);
-    const Skep__MirrorSide *other = side == active ? standby : active;
-    const Skep__MirrorStatus *said = other != NULL ? look_status(l, other) : NULL;
+    const Skep__MirrorSide *active = mirror_active_side(l->m);
+    const Skep__MirrorSide *other = side == active ? mirror_standby_side(l->m) : active;
+    const Skep__MirrorStatus *said = look_status(l, other);
 
-    if (said != NULL && said->error[0] != '\0' && !said->lacks_only_link)
-        return true;
-    if (side != active)
-        return active != NULL && (active->hangs || active->went_back != NULL);
-    return standby == NULL || standby->hangs || !node_is_ready(node_of(l->env->store, standby));
+    return said == NULL || !said->lacks_only_link || other->hangs ||
+           (other == active && other->went_back != NULL) ||
+           !node_is_ready(node_of(l->env->store, other));
 }
 
 static char *error_of(const struct look *l, const Skep__MirrorSide *side)

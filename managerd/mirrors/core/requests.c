@@ -1,7 +1,5 @@
 #include "managerd/mirrors/core/requests.h"
 
-#include <stdio.h>
-
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/restores.h"
@@ -98,13 +96,13 @@ bool mirror_is_meant(const struct store *s, const Skep__Volume *v, const char *f
             (doubt_applies(s, m) || active->went_back != NULL));
 }
 
-bool mirror_goes_by_name(const struct control_env *env, const Skep__Mirror *m)
+bool mirror_goes_by_name(struct arena *a, const struct store *s, const Skep__Mirror *m)
 {
     const Skep__MirrorSide *active = m != NULL ? mirror_active_side(m) : NULL;
 
-    return mirrors_may_hide_data(env->core->store, m) ||
+    return mirrors_may_hide_data(s, m) ||
            (active != NULL && (active->went_back != NULL || (m->formatted && !active->whole)) &&
-            mirrors_volumes_of(env->arena, env->core->store, m, false).count == 0);
+            mirrors_volumes_of(a, s, m, false).count == 0);
 }
 
 Skep__Volume *mirror_as_volume(struct arena *a, const Skep__Mirror *m)
@@ -127,7 +125,7 @@ static bool lacks_writes(const Skep__MirrorSide *side)
     return !mirror_side_is_current(side) || side->went_back != NULL;
 }
 
-static int64_t complete_until(const Skep__MirrorSide *side)
+int64_t mirror_complete_until(const Skep__MirrorSide *side)
 {
     return side->went_back != NULL ? side->went_back->written_at : side->since;
 }
@@ -161,13 +159,14 @@ static int ask_for_consent(const struct control_env *env, const Skep__Volume *v,
                            struct err *e)
 {
     enum { VOLUME_CHARS_MAX = 40 };
-    char time[TEXT_TIME_MAX], loss[2 * TEXT_TIME_MAX] = "may lack writes since the backup";
+    char time[TEXT_TIME_MAX];
+    const char *loss = "may lack writes since the backup";
 
-    if (lacks_writes(chosen) && complete_until(chosen) == 0)
-        (void)snprintf(loss, sizeof(loss), "may lack any number of writes");
+    if (lacks_writes(chosen) && mirror_complete_until(chosen) == 0)
+        loss = "may lack any number of writes";
     else if (lacks_writes(chosen))
-        (void)snprintf(loss, sizeof(loss), "lacks the writes since %.19sZ",
-                       text_format_time(time, complete_until(chosen)));
+        loss = arena_printf(env->arena, "lacks the writes since %.19sZ",
+                            text_format_time(time, mirror_complete_until(chosen)));
     const char *text = arena_printf(
         env->arena,
         "the copy on %s %s; %s, or switch it off and run 'ctl volume failover %s --from %s' to "
@@ -177,12 +176,12 @@ static int ask_for_consent(const struct control_env *env, const Skep__Volume *v,
     if (strlen(text) < sizeof(e->message))
         return err_set(e, ERR_PRECONDITION, "%s", text);
     /* Long names must not cut the way back, the command or the warning. */
-    return err_set(e, ERR_PRECONDITION,
-                   "the copy %s; %s, or switch it off and run 'ctl volume failover %s --from %s' "
-                   "to lose them for good, in all its volumes",
-                   loss, way_back(env, other, false),
-                   strlen(volume_name(v)) <= VOLUME_CHARS_MAX ? volume_name(v) : "VOLUME",
-                   chosen->node_id);
+    return err_set(
+        e, ERR_PRECONDITION,
+        "the copy %s; %s, or switch it off and run 'ctl volume failover %.40s --from %s' "
+        "to lose them for good, in all its volumes",
+        loss, way_back(env, other, false),
+        strlen(volume_name(v)) <= VOLUME_CHARS_MAX ? volume_name(v) : v->id, chosen->node_id);
 }
 
 static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
@@ -194,7 +193,7 @@ static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
     struct look l = look_begin(env->core, env->arena, m);
 
     if (lacks_writes(chosen))
-        l.data_at = complete_until(chosen);
+        l.data_at = mirror_complete_until(chosen);
     l.forced = true;
     l.m->wished_node_id = (char *)"";
     const bool returns = chosen != mirror_side_on(m, chosen->node_id);
@@ -231,7 +230,7 @@ static int choose_after_setback(const struct control_env *env, const Skep__Volum
     if (is_usable(env->core->store, side) && is_named(side, from))
         return go_on_with(env, m, side, tx);
     return err_set(e, ERR_PRECONDITION,
-                   "the copy on %s %s; 'ctl status' shows what is left, and --from must name a "
+                   "the copy on %s %s; to lose the writes that a copy lacks, --from must name a "
                    "ready node with a whole copy",
                    active->hostname, mirror_side_setback(env->arena, active));
 }

@@ -18,6 +18,8 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                             const Skep__VolumeFailoverRequest *req, struct store_tx *tx,
                             struct err *e) MUST_CHECK;
 /* Tells whether a failover may name the mirror, which may be NULL, for want of a volume. */
-bool mirror_goes_by_name(const struct control_env *env, const Skep__Mirror *m);
+bool mirror_goes_by_name(struct arena *a, const struct store *s, const Skep__Mirror *m);
+/* Returns since when a side that is stale or has gone back lacks writes; 0 = that is not known. */
+int64_t mirror_complete_until(const Skep__MirrorSide *side);
 
 #endif

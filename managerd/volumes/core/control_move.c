@@ -98,7 +98,9 @@ int control_volume_failover(const struct control_env *env, const ProtobufCMessag
     const Skep__VolumeFailoverRequest *req = (const Skep__VolumeFailoverRequest *)request;
     Skep__VolumeOperation failover = SKEP__VOLUME_OPERATION__INIT;
     const Skep__Mirror *m = mirrors_named(env->core->store, req->ref);
-    const Skep__Volume *v = mirror_goes_by_name(env, m) ? mirror_as_volume(env->arena, m) : NULL;
+    const Skep__Volume *v = mirror_goes_by_name(env->arena, env->core->store, m)
+                                ? mirror_as_volume(env->arena, m)
+                                : NULL;
 
     if (v != NULL) {
         (void)snprintf(subject->id.s, sizeof(subject->id.s), "%s", v->id);

@@ -108,8 +108,6 @@ void identity_advance(struct run *r, const Skep__Volume *v);
 bool siblings_go_first(struct run *r, const struct plan *p);
 /* Returns Volume.displaced for the end of v's operation. */
 bool siblings_displace(struct run *r, const Skep__Volume *v);
-/* Tells whether no sibling's data shares the plan's node, or may come back to it. */
-bool siblings_are_apart(const struct plan *p);
 /* Tells whether the plan's services would have fewer siblings beside them on the target. */
 bool siblings_gain_by(const struct plan *p, const Skep__Node *target);
 /* Tells whether v lies beside a sibling's data, and nothing else makes it move. */

@@ -60,6 +60,8 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
 /* Tells whether tasks that also mount other volumes may leave without v. */
 bool volume_may_stay_behind(const struct store *s, const Skep__Volume *v);
 
+/* Tells whether no sibling's data shares the plan's node, or may come back to it. */
+bool siblings_are_apart(const struct plan *p);
 /* Returns the name of the node that v goes to in order to leave a sibling's data (siblings.c), from
  * when that node could take it until its services have joined their siblings there; or NULL. */
 const char *siblings_parting_to(const struct core_env *env, const Skep__Volume *v);

@@ -77,7 +77,7 @@ part_both() {
     check "snapshots of both" sh -c 'lab disk w1 save && lab disk w2 save' && write_a_while || return
     check "both are restored" sh -c 'lab kill w1 w2 && lab disk w1 restore && lab disk w2 restore'
     : >"$work/acknowledged"
-    check "they boot" lab start w1 w2 && eventually 20 "status says so" status_has 'Every copy has gone back' || return
+    check "they boot" lab start w1 w2 && eventually 20 "status says so" status_has 'Every current copy has gone back' || return
     prints_nothing "nothing was served" cat "$work/acknowledged"
     cat "$work/earlier" >>"$work/acknowledged"
     check "an operator goes on" ctl volume failover books_data --from "$(active)"

@@ -34,20 +34,27 @@ void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...)
         return;
     SCAN_FORMAT(command, format);
     p->command = arena_strdup(s->arena, command);
-    scan_detail(s, p, "See '%s'", command);
+    scan_detail(s, p, "Run '%s'", command);
+}
+
+struct core_env scan_env(const struct scan *s)
+{
+    struct core_env env = s->facts->env != NULL ? *s->facts->env : (struct core_env){ 0 };
+
+    env.store = s->store;
+    env.wall_ns = s->now_ns;
+    return env;
 }
 
 /* What needs a yes is a decision, and no routine cure. */
 static bool would_change(struct scan *s, control_change_fn *change, const ProtobufCMessage *request)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    struct core_env core = s->facts->env != NULL ? *s->facts->env : (struct core_env){ 0 };
+    struct core_env core = scan_env(s);
     const struct control_env env = { .core = &core, .arena = &a };
     struct store_tx *tx = store_tx_new();
     struct err e = { 0 };
 
-    core.store = s->store;
-    core.wall_ns = s->now_ns;
     core.prng = ARENA_NEW(&a, struct prng); /* a check must not change the leader's next ids */
     prng_init(core.prng, (uint64_t)s->now_ns);
     bool changes = change(&env, message_clone_arena(&a, request), tx,

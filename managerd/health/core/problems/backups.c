@@ -71,24 +71,24 @@ static void find_in_item(struct scan *s, const struct backup_item *it, const str
         return;
     const char *part = part_text(s->arena, it->item);
     const char *last = "No backup has succeeded yet";
-    const char *host = ""; /* errors speak of "this host" */
 
-    if (it->node_id[0] != '\0')
-        host = arena_printf(s->arena,
-                            it->item->type == ITEM(IMAGE) ? " The backup was tried on %s."
-                                                          : " The data is on %s.",
-                            scan_node_name(s, it->node_id));
     if (r->succeeded_at > 0)
         last = arena_printf(s->arena, "The last good backup was made %s",
                             scan_when(s, r->succeeded_at));
     scan_subject(s, subject_of(s->store, it, &code));
-    if (r->error[0] != '\0')
-        scan_report(s, code, arena_printf(s->arena, "has a failed backup%s", part),
-                    "%s.%s %s. %s 'ctl backup run'", r->error, host, last,
-                    it->stopped ? "Start the service, and run" : "Run");
-    else
-        scan_report(s, code, arena_printf(s->arena, "has no recent backup%s", part),
-                    "%s. Run 'ctl backup run'", last);
+    bool failed = r->error[0] != '\0';
+    Skep__Problem *p = scan_report(
+        s, code, arena_printf(s->arena, "has %s backup%s", failed ? "a failed" : "no recent", part),
+        "%s%s", failed ? r->error : last, failed && it->stopped ? ". Start the service first" : "");
+
+    if (failed && it->node_id[0] != '\0') /* errors speak of "this host" */
+        scan_detail(s, p,
+                    it->item->type == ITEM(IMAGE) ? "The backup was tried on %s"
+                                                  : "The data is on %s",
+                    scan_node_name(s, it->node_id));
+    if (failed)
+        scan_detail(s, p, "%s", last);
+    scan_refer(s, p, "ctl backup run");
 }
 
 static void find_changed_data(struct scan *s, const struct backup_item *it)
@@ -174,9 +174,8 @@ static void find_in_room(struct scan *s, const struct backup_items *all,
     s->id = it->node_id;
     s->name = scan_node_name(s, it->node_id);
     scan_report(s, PROBLEM_BACKUP_NO_ROOM, "has no room for the copy that a backup makes",
-                "A copy of %s needs %s, and %s are free. Without it, the backup pauses the tasks "
-                "for longer, and may fail. Free space, or move the data",
-                it->item->name, text_format_bytes(needed_text, (int64_t)needed_bytes),
+                "A copy of %s needs %s, and %s are free, so the backup may fail", it->item->name,
+                text_format_bytes(needed_text, (int64_t)needed_bytes),
                 text_format_bytes(free_text, (int64_t)health->disk->free_bytes));
 }
 
@@ -222,11 +221,16 @@ void find_in_backups(struct scan *s, const void *object)
     bool has_copies = has_open_run(s->store); /* they would count twice */
 
     if (r->error[0] != '\0')
-        scan_report(s, PROBLEM_BACKUP_FAILED, "cannot use its backup repository",
-                    "%s. Run 'ctl backup run' when that is corrected", r->error);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_BACKUP_FAILED, "cannot use its backup repository",
+                               "%s. Correct that first", r->error),
+                   "ctl backup run");
     else if (r->check_error[0] != '\0')
-        scan_report(s, PROBLEM_BACKUP_CHECK_FAILED, "has backups that failed their check",
-                    "%s. No old backup is removed until 'ctl backup check' passes", r->check_error);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_BACKUP_CHECK_FAILED,
+                               "has backups that failed their check",
+                               "%s. No old backup is removed until a check passes", r->check_error),
+                   "ctl backup check");
     if (all.truncated)
         scan_report(s, PROBLEM_CLUSTER_BACKUP_OLD, "has data that is in no backup",
                     "A backup holds %d volumes, folders, dumps and images. Leave some out with "

@@ -16,23 +16,21 @@ void find_in_cluster(struct scan *s, const void *object)
     int64_t expires_ns = s->facts->health->root_ca_expires_at;
 
     if (expires_ns > 0 && expires_ns - s->now_ns < ROOT_LIFE_MIN_NS)
-        scan_report(s, PROBLEM_ROOT_CA_EXPIRING,
-                    expires_ns > s->now_ns ? "has a root CA that expires soon"
-                                           : "has an expired root CA",
-                    "All certificates end with it (%s). Run 'ctl swarm ca --rotate'",
-                    scan_when(s, expires_ns));
+        scan_refer(s,
+                   scan_report(s, PROBLEM_ROOT_CA_EXPIRING,
+                               expires_ns > s->now_ns ? "has a root CA that expires soon"
+                                                      : "has an expired root CA",
+                               "All certificates end with it (%s)", scan_when(s, expires_ns)),
+                   "ctl swarm ca --rotate");
     if (backup_repository(s->store) == NULL && backup != NULL &&
         s->now_ns - backup->taken_at > BACKUP_AGE_MAX_NS &&
-        s->now_ns - cluster->meta->created_at > HOUR_NS) {
-        const char *last = backup->taken_at == 0
-                               ? "None was made yet"
-                               : arena_printf(s->arena, "The last one was made %s",
-                                              scan_when(s, backup->taken_at));
-
-        scan_report(
-            s, PROBLEM_CLUSTER_BACKUP_OLD, "has no recent backup",
-            "%s. Run 'ctl backup configure', or 'ctl backup export-state FILE' on a manager", last);
-    }
+        s->now_ns - cluster->meta->created_at > HOUR_NS)
+        scan_refer(
+            s,
+            scan_report(s, PROBLEM_CLUSTER_BACKUP_OLD, "has no recent backup", "%s%s",
+                        backup->taken_at == 0 ? "None was made yet" : "The last one was made ",
+                        backup->taken_at == 0 ? "" : scan_when(s, backup->taken_at)),
+            "ctl backup configure --help");
 }
 
 void find_in_credentials(struct scan *s, const void *object)
@@ -48,11 +46,13 @@ void find_in_credentials(struct scan *s, const void *object)
         /* The warning outlasts the expiry, but ends for a user whom nobody renews. */
         if (u->created_at <= u->refused_until || left_ns >= notice_ns || left_ns <= -notice_ns)
             continue;
-        scan_report(s, PROBLEM_USER_EXPIRING,
-                    left_ns > 0 ? "has a certificate that expires soon"
-                                : "has a certificate that has expired",
-                    "It %s %s. Issue a new one with 'ctl user renew %s'",
-                    left_ns > 0 ? "expires" : "expired", scan_when(s, u->expires_at), u->name);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_USER_EXPIRING,
+                               left_ns > 0 ? "has a certificate that expires soon"
+                                           : "has a certificate that has expired",
+                               "It %s %s", left_ns > 0 ? "expires" : "expired",
+                               scan_when(s, u->expires_at)),
+                   "ctl user renew %s", u->name);
     }
     for (size_t i = 0; i < cluster->n_registry_logins; i++) {
         const Skep__RegistryLogin *login = cluster->registry_logins[i];
@@ -70,8 +70,10 @@ void find_in_receiver(struct scan *s, const void *object)
 
     s->name = r->name;
     if (r->error[0] != '\0')
-        scan_report(s, PROBLEM_RECEIVER_FAILING, "does not get its messages",
-                    "%s. Run 'ctl notify test %s'", r->error, r->name);
+        scan_refer(
+            s,
+            scan_report(s, PROBLEM_RECEIVER_FAILING, "does not get its messages", "%s", r->error),
+            "ctl notify test %s", r->name);
 }
 
 static bool is_short_peer(const struct problem_manager *m)
@@ -136,8 +138,10 @@ void find_in_managers(struct scan *s, const void *object)
         if (s->facts->no_leader != NULL)
             continue;
         if (m->unreachable && !m->forked && !node_is_down(store_node(s->store, m->node_id)))
-            scan_report(s, PROBLEM_MANAGER_UNREACHABLE, "is unreachable as a manager",
-                        "Run 'systemctl status skep-managerd' on it");
+            scan_refer(s,
+                       scan_report(s, PROBLEM_MANAGER_UNREACHABLE, "is unreachable as a manager",
+                                   "Its host is not down"),
+                       "systemctl status skep-managerd");
         if (m->error != NULL && m->error[0] != '\0')
             scan_report(s, PROBLEM_MANAGER_IMPAIRED, "is impaired as a manager", "%s", m->error);
         if (m->lacks != NULL && m->lacks[0] != '\0')
@@ -158,23 +162,27 @@ void find_in_load(struct scan *s, const void *object)
     (void)object;
     if (s->facts->commit_wait_ms >= COMMIT_WAIT_MS_MAX && !commit_needs(s->facts, is_exhausted)) {
         s->list.frozen = true;
-        scan_report(s, PROBLEM_CHANGES_STALLED, "cannot store changes",
-                    "Most managers answer, but their disks have not completed a write for over %d "
-                    "seconds. Look for errors of the disks with 'journalctl -k' on each manager",
-                    COMMIT_WAIT_MS_MAX / 1000);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_CHANGES_STALLED, "cannot store changes",
+                               "Most managers answer, but their disks have not completed a write "
+                               "for over %d seconds",
+                               COMMIT_WAIT_MS_MAX / 1000),
+                   "journalctl -k");
     }
     if (load->silent_nodes > 0)
-        scan_report(s, PROBLEM_MANY_NODES_SILENT, "has lost contact with many nodes at once",
-                    "The leader suspects itself or the network, so it replaces the tasks of only "
-                    "%zu node%s every %g s (%zu waiting). Check the leader's network. If a host is "
-                    "really gone, 'ctl node update --availability drain NODE' ends its wait",
-                    load->down_count, load->down_count == 1 ? "" : "s",
-                    (double)load->down_ms / 1000, load->silent_nodes);
+        scan_refer(
+            s,
+            scan_report(
+                s, PROBLEM_MANY_NODES_SILENT, "has lost contact with many nodes at once",
+                "The leader suspects itself or the network, so it replaces the tasks of only "
+                "%zu node%s every %g s (%zu waiting). Drain those that are really gone",
+                load->down_count, load->down_count == 1 ? "" : "s", (double)load->down_ms / 1000,
+                load->silent_nodes),
+            "ctl node ls");
     if (load->overloaded && !commit_needs(s->facts, is_exhausted))
-        scan_report(
-            s, PROBLEM_LEADER_OVERLOADED, "has an overloaded leader",
-            "Changes take longer, and failed hosts are noticed later. Check the processors, "
-            "memory and disk of the leader, which 'ctl node ls' names");
+        scan_report(s, PROBLEM_LEADER_OVERLOADED, "has an overloaded leader",
+                    "Changes take longer, and failed hosts are noticed later. Check its "
+                    "processors, memory and disk");
 }
 
 /* Finds services that publish a port of the network. They become the subject. */

@@ -120,17 +120,6 @@ static void find_leftovers(struct scan *s, struct routed_name *names, size_t cou
                           "%s", first_detail(s, &left, detail));
 }
 
-static void report_pause(struct scan *s, const struct dns_facts *facts)
-{
-    (void)scan_report(s, PROBLEM_DNS_PAUSED, "changes no DNS records",
-                      "It was restored, and the original may still run. If this cluster is to get "
-                      "the visitors, run 'ctl dns configure --take-over', which points the names "
-                      "at %s",
-                      facts->wanted != NULL
-                          ? facts->wanted
-                          : "the hosts once they have the label " PUBLIC_ADDRESS_LABEL);
-}
-
 void find_in_dns(struct scan *s, const void *object)
 {
     struct routed_name *names;
@@ -141,7 +130,14 @@ void find_in_dns(struct scan *s, const void *object)
     const struct dns_facts facts = dns_facts_of(s->arena, s->store);
 
     if (dns_settings_paused(s->store))
-        report_pause(s, &facts);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_DNS_PAUSED, "changes no DNS records",
+                               "It was restored, and the original may still run. If this cluster "
+                               "is to get the visitors, the command points the names at %s",
+                               facts.wanted != NULL
+                                   ? facts.wanted
+                                   : "the hosts once they have the label " PUBLIC_ADDRESS_LABEL),
+                   "ctl dns configure --take-over");
     else
         find_leftovers(s, names, count);
     find_wrong_labels(s);

@@ -10,9 +10,7 @@
 
 #define FIRST_REPORTS_NS (10 * TEXT_NS_PER_S)
 #define OWNER_ADVICE                                                                               \
-    "Remove it from that host's configuration, or choose another address. "                        \
-    "Only with --floating-hook and upgraded agents may hosts have it beside their own"
-#define RETRY_ADVICE "After a repair, run 'ctl cluster update --floating-address %s' to try again"
+    "Remove it from that host's configuration, or choose another address, or use a hook"
 #define SECOND " The second address: "
 
 enum { REASONS_MAX = 3 };
@@ -72,7 +70,15 @@ static const char *reasons(struct scan *s, const Skep__FloatingAddress *f, bool 
         if (names != NULL)
             text = arena_printf(s->arena, "%s%s%s %s", text, count++ > 0 ? "; " : ": ", names, why);
     }
-    return f->n_tried > 0 ? arena_printf(s->arena, "%s. " RETRY_ADVICE, text, f->address) : text;
+    return f->n_tried > 0 ? arena_printf(s->arena, "%s. Repair that before you try again", text)
+                          : text;
+}
+
+static void add_problem(struct scan *s, Skep__Problem *p, const Skep__FloatingAddress *f)
+{
+    if (f->n_tried > 0)
+        scan_refer(s, p, "ctl cluster update --floating-address %s", f->address);
+    scan_merge(s, SECOND, p);
 }
 
 /* Tells whether a host that takes visitors was left out for a reason of this address. The reasons
@@ -129,7 +135,7 @@ static void find_unserved(struct scan *s, const Skep__FloatingAddress *f, const 
         p->severity = SKEP__PROBLEM__SEVERITY__NOTICE;
     if (why == visitors_no_proxy)
         p->cause = (char *)CAUSE_NO_PROXY;
-    scan_merge(s, SECOND, p);
+    add_problem(s, p, f);
 }
 
 static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)
@@ -137,7 +143,7 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
     const char *summary = arena_printf(s->arena, "may lose the visitors of %s", f->address);
     const Skep__Node *owner = floating_owner(s->store, f->address);
     const Skep__Node *next = floating_successor(s->store, f, "", has_routes);
-    const Skep__Problem *p = NULL;
+    Skep__Problem *p = NULL;
 
     if (owner != NULL)
         p = scan_report(
@@ -149,7 +155,7 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
         p = scan_report(
             s, PROBLEM_FLOATING_AT_RISK, summary,
             "No host has an address in its subnet, so it may not reach %s. %sGive the hosts "
-            "such addresses, or run 'ctl cluster update --floating-hook NAME'",
+            "such addresses, or set the cluster's --floating-hook",
             f->hostname,
             floating_is_on_trial(s->store, f)
                 ? "The DNS records stay with the hosts until it answers the other hosts. "
@@ -160,7 +166,7 @@ static void find_risk(struct scan *s, const Skep__FloatingAddress *f, bool has_r
                         "No host could take the floating address over from %s%s", f->hostname,
                         reasons(s, f, has_routes));
     if (p != NULL)
-        scan_merge(s, SECOND, p);
+        add_problem(s, p, f);
 }
 
 static void find_misrouted(struct scan *s, const Skep__FloatingAddress *f, bool has_routes)

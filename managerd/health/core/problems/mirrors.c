@@ -6,6 +6,7 @@
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/mirrors/core/keeper.h"
+#include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_use.h"
 
@@ -18,135 +19,155 @@ static const char *bytes_text(const struct scan *s, uint64_t bytes)
                              (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
 }
 
-static const char *advice_after_setback(const struct scan *s, const Skep__Mirror *m,
-                                        const Skep__MirrorSide *second)
+/* Returns the volume that commands on the mirror name, or NULL. One that tasks use is best. */
+static const Skep__Volume *volume_of(const struct scan *s, const Skep__Mirror *m)
 {
-    const char *state = "Every copy has gone back";
+    const struct mirrors_volumes all = mirrors_volumes_of(s->arena, s->store, m, false);
+    const Skep__Volume *best = NULL, *v = NULL;
 
-    if (second != NULL && ((second->parted_count != 0 && second->stamp != NULL &&
-                            second->stamp->shared > second->parted_count) ||
-                           (mirrors_has_label(m, second->disk_id) &&
-                            node_is_ready(store_node(s->store, second->node_id)))))
+    for (size_t i = 0; i < all.count; i++) {
+        if (volume_resolve(s->store, volume_name(all.items[i]), &v, NULL) == 0 &&
+            v == all.items[i] && (best == NULL || (v->n_claims > 0 && !volume_is_missing(v))))
+            best = v;
+    }
+    return best;
+}
+
+/* Returns a side on a node of the cluster that may still have all writes, or NULL. */
+static const Skep__MirrorSide *awaited_side(const struct scan *s, const Skep__Mirror *m)
+{
+    const Skep__MirrorSide *best = NULL;
+
+    for (size_t i = 0; i < 2; i++) {
+        const Skep__MirrorSide *side = i == 0 ? mirror_active_side(m) : mirror_standby_side(m);
+
+        if (mirror_side_is_current(side) && side->went_back == NULL &&
+            store_node(s->store, side->node_id) != NULL && (best == NULL || side->whole))
+            best = side;
+    }
+    return best;
+}
+
+/* Says how the tasks can go on without a loss. */
+static const char *way_back(const struct scan *s, const Skep__Mirror *m,
+                            const Skep__MirrorSide *awaited)
+{
+    if (MIRROR_IS(m, IN_DOUBT))
+        return "Start the hosts that are down, let those that the managers do not know join again, "
+               "and remove those that are gone";
+    if (awaited == NULL)
+        return mirrors_is_lost(s->store, m)
+                   ? "No host with all its writes is left"
+                   : "Every current copy has gone back, so put the newer disk back";
+    if (!awaited->whole)
+        return arena_printf(s->arena, "Repair or mount the disk on %s", awaited->hostname);
+    if (awaited != mirror_active_side(m))
         return arena_printf(s->arena,
-                            "The copy on %s has the missing writes, but not the newest. Save both, "
-                            "and choose one with 'ctl volume failover VOLUME --from NODE'",
-                            second->hostname);
-    if (second != NULL && second->went_back == NULL && mirror_side_is_current(second))
-        state = arena_printf(s->arena, "The copy on %s takes over if it returns with its writes",
-                             second->hostname);
-    else if (second != NULL && second->went_back == NULL)
-        state = arena_printf(s->arena, "The copy on %s fell behind %s", second->hostname,
-                             scan_when(s, second->since));
-    return arena_printf(s->arena,
-                        "%s. Put the newer disk back, or give up the later writes with 'ctl volume "
-                        "failover VOLUME --from NODE', naming the copy that was written last",
-                        state);
+                            "The copy on %s has all flushed writes, and takes over when that host "
+                            "is up and can run the tasks",
+                            awaited->hostname);
+    return arena_printf(s->arena, "Only %s has all its writes, so %s", awaited->hostname,
+                        node_is_down(store_node(s->store, awaited->node_id))
+                            ? "bring that host back with its disk"
+                            : "repair its disk, or else switch the host off");
 }
 
-/* For a lost mirror, a failover does not only report: it takes any other copy of the volume. */
-static const char *advice_if_in_doubt(const struct scan *s, const Skep__Mirror *m)
+/* Tells whether the copy was written to while the managers took another one for the active. */
+static bool has_parted(const struct scan *s, const Skep__Mirror *m, const Skep__MirrorSide *side)
 {
-    const char *otherwise =
-        !m->formatted ? "remove its node with 'ctl node rm'"
-        : mirrors_is_lost(s->store, m)
-            ? "use 'ctl backup restore', or go on with an older copy by 'ctl volume failover "
-              "VOLUME'"
-            : arena_printf(s->arena, "'ctl volume failover %s' says what is left",
-                           mirrors_may_hide_data(s->store, m) ? s->name : "VOLUME");
-
-    return arena_printf(s->arena,
-                        "Start the hosts that are down, and let those that the managers do not "
-                        "know join again. If a host or its copy is gone, %s",
-                        otherwise);
+    return (side->parted_count != 0 && side->stamp != NULL &&
+            side->stamp->shared > side->parted_count) ||
+           (mirrors_has_label(m, side->disk_id) &&
+            node_is_ready(store_node(s->store, side->node_id)));
 }
 
-/* `side` is on the node that is left, and has no copy or an older one. */
-static const char *advice_without_copy(const struct scan *s, const Skep__MirrorSide *side)
+static bool offer_newest_copy(struct scan *s, Skep__Problem *p, const Skep__Volume *v,
+                              const Skep__Mirror *m)
 {
-    if (side->whole && mirror_side_is_current(side))
-        return arena_printf(s->arena,
-                            "The copy on %s may lack writes, so put that host's newer disk back, "
-                            "or upgrade its agent if it is out of date. Otherwise 'ctl volume "
-                            "failover VOLUME' says what is left",
-                            side->hostname);
-    if (side->whole)
-        return "No host with all its writes is left. 'ctl volume failover VOLUME' says what an "
-               "older copy lacks";
-    return arena_printf(s->arena,
-                        "Repair or mount the disk on %s. If its data is gone, 'ctl volume failover "
-                        "VOLUME' says what is left",
-                        side->hostname);
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    const Skep__MirrorSide *first = mirror_active_side(m), *side = mirrors_fallback(s->store, m);
+
+    if (side == NULL || (first->whole && store_node(s->store, first->node_id) != NULL &&
+                         mirror_complete_until(first) > mirror_complete_until(side)))
+        side = first;
+    request.ref = (char *)volume_name(v);
+    request.from = side->hostname;
+    if (!mirror_is_meant(s->store, v, request.from) ||
+        !scan_offer(s, p, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &request.base,
+                    "ctl volume failover %s --from %s", request.ref, request.from))
+        return false;
+    const char *price = arena_printf(
+        s->arena, "The command takes the copy on %s, and gives up the later writes for good",
+        side->hostname);
+
+    scan_detail(s, p, "%s", price);
+    p->explanation = arena_printf(s->arena, "%s %s.", p->explanation, price);
+    return true;
 }
 
-static const char *advice_for_last_copy(const struct scan *s, const Skep__MirrorSide *side,
-                                        const Skep__Node *node)
+/* A failover destroys the writes that its copy lacks, so it is offered only when no host is left to
+ * wait for. Until then the command lacks --from, and only says what could be given up. */
+static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char *cause)
 {
-    /* While that host is up, a failover refuses, or takes a missing volume's older copy. */
-    if (side != NULL && side->hangs && !node_is_down(node))
-        return arena_printf(s->arena,
-                            "Only %s has all its writes, so repair its disk. If that fails, switch "
-                            "the host off; once it is down, 'ctl volume failover VOLUME' says what "
-                            "is left",
-                            side->hostname);
-    return arena_printf(s->arena,
-                        "Only %s has all its writes, so %s with its disk. If it is gone, "
-                        "'ctl volume failover VOLUME' says what is left",
-                        side != NULL ? side->hostname : "its former host",
-                        node != NULL ? "bring that host back" : "let that host join again");
+    const Skep__MirrorSide *awaited = awaited_side(s, m), *other = mirrors_fallback(s->store, m);
+    const Skep__Volume *v = mirror_goes_by_name(s->arena, s->store, m)
+                                ? mirror_as_volume(s->arena, m)
+                                : volume_of(s, m);
+    const Skep__MirrorSide *first = mirror_active_side(m);
+    bool sure = !MIRROR_IS(m, IN_DOUBT);
+    bool parted = sure && other != NULL && first->went_back != NULL && has_parted(s, m, other);
+    const char *way = way_back(s, m, awaited);
+
+    if (parted)
+        way = arena_printf(s->arena,
+                           "The copy on %s has the missing writes, but not the newest. Save both "
+                           "before you choose one",
+                           other->hostname);
+    Skep__Problem *p =
+        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause, way);
+
+    if (v == NULL || !m->formatted || first == NULL ||
+        (sure && !parted && awaited == NULL && offer_newest_copy(s, p, v, m)))
+        return;
+    /* A host that is up with its copy has to be repaired or switched off first. */
+    const Skep__MirrorSide *held =
+        first->hangs && first->whole && !node_is_down(store_node(s->store, first->node_id))
+            ? first
+            : awaited;
+    bool is_held =
+        sure && held != NULL && held->whole && !node_is_down(store_node(s->store, held->node_id));
+
+    if (mirrors_is_lost(s->store, m)) {
+        advise_on_loss(s, p, v);
+    } else if (!is_held && mirror_is_meant(s->store, v, "")) {
+        scan_detail(s, p, "Without --from, a failover says what is left");
+        scan_refer(s, p, "ctl volume failover %s", volume_name(v));
+    }
 }
 
-static const char *advice_if_unavailable(const struct scan *s, const struct data_facts *d)
+static void report_one_copy(struct scan *s, const struct data_facts *d, const char *cause)
 {
     const Skep__Mirror *m = d->mirror;
-    const Skep__MirrorSide *first = mirror_active_side(m), *second = mirror_standby_side(m);
-    const Skep__MirrorSide *other = mirrors_fallback(s->store, m);
-    bool second_has_all = mirror_side_is_current(second) && second->whole &&
-                          second->went_back == NULL && d->second != NULL;
-    bool first_is_gone = d->active == NULL || (first != NULL && !first->whole);
+    bool has_two = node_is_ready(d->active) &&
+                   mirror_side_can_serve(mirror_standby_side(m), d->second) &&
+                   node_is_drained(d->second);
+    Skep__Problem *p =
+        scan_report(s, PROBLEM_MIRROR_ONE_COPY,
+                    has_two ? "has two copies, but its tasks could not run beside the second"
+                            : "would not survive the loss of a host",
+                    "%s", cause);
 
-    if (MIRROR_IS(m, IN_DOUBT))
-        return advice_if_in_doubt(s, m);
-    if (mirrors_is_lost(s->store, m) && other == NULL)
-        return "No host with all its writes is left; use 'ctl backup restore'";
-    if (mirrors_is_lost(s->store, m) && !node_is_ready(store_node(s->store, other->node_id)))
-        return "No host with all its writes is left. Start the host of the older copy, or use 'ctl "
-               "backup restore'";
-    if (first != NULL && !first->whole && !second_has_all)
-        return advice_without_copy(s, d->active != NULL ? first : other != NULL ? other : second);
-    if (first != NULL && first->went_back != NULL && !mirror_side_can_serve(second, d->second) &&
-        !(first_is_gone && second_has_all))
-        return advice_after_setback(
-            s, m, other == NULL && mirror_side_is_current(second) ? second : other);
-    if (!second_has_all)
-        return advice_for_last_copy(s, first, d->active);
-    if (mirror_side_can_serve(second, d->second) && !node_is_drained(d->second))
-        return arena_printf(s->arena,
-                            "The copy on %s has all flushed writes, and is about to take over",
-                            second->hostname);
-    if (first_is_gone)
-        return arena_printf(s->arena,
-                            "The copy on %s has all flushed writes, and the tasks go on when that "
-                            "host is up and can run them",
-                            second->hostname);
-    return arena_printf(
-        s->arena,
-        "The copy on %s has all flushed writes too, and the tasks go on when either host "
-        "can run them",
-        second->hostname);
-}
-
-static const char *advice_if_alone(const struct scan *s, const struct data_facts *d)
-{
-    if (mirror_standby_side(d->mirror) == NULL)
-        return "It gets a second copy when another node can hold one";
     if (d->second == NULL)
-        return "It gets a second copy when another node can hold one; add a host if none can";
-    if (d->mirror->error[0] != '\0')
-        return arena_printf(s->arena, "Repair that host, or add one: %s", d->mirror->error);
-    return arena_printf(s->arena,
-                        "Switch off no other host until that one works again, or a third has taken "
-                        "its place, which begins after %u minutes",
-                        mirror_patience_minutes(d->mirror));
+        scan_detail(s, p, "It gets a second copy when another node can hold one");
+    else if (m->error[0] != '\0')
+        scan_detail(s, p, "Repair that host, or add one: %s", m->error);
+    else
+        scan_detail(s, p,
+                    "Switch off no other host until that one works again, or a third has taken its "
+                    "place, which begins after %u minutes",
+                    mirror_patience_minutes(m));
+    if (has_two)
+        offer_drain_or_end(s, p, d->second);
 }
 
 /* Two whole copies do not mean that tasks can use the file system on them. */
@@ -178,9 +199,7 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
     case MIRROR_NO_FAILOVER:
         find_in_sides(s, m, cause);
         scan_report(s, PROBLEM_MIRROR_NO_FAILOVER,
-                    "has two copies, but its tasks could not fail over",
-                    "%s. Until that is corrected, they would wait if node %s were lost",
-                    m->obstacle, mirror_active_side(m)->hostname);
+                    "has two copies, but its tasks could not fail over", "%s", m->obstacle);
         break;
     case MIRROR_CREATING:
         if (s->now_ns - m->meta->created_at < CREATION_NS)
@@ -196,12 +215,10 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
                                           : "");
         break;
     case MIRROR_ONE_COPY:
-        scan_report(s, PROBLEM_MIRROR_ONE_COPY, "would not survive the loss of a host", "%s. %s",
-                    cause, advice_if_alone(s, &d));
+        report_one_copy(s, &d, cause);
         break;
     case MIRROR_UNAVAILABLE:
-        scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause,
-                    advice_if_unavailable(s, &d));
+        report_unavailable(s, m, cause);
         break;
     }
 }
@@ -216,11 +233,12 @@ static void find_in_disks(struct scan *s, const Skep__Mirror *m)
             few_add(&hosts, m->sides[i]->hostname);
     }
     if (hosts.count > 0)
-        scan_report(
-            s, PROBLEM_MIRROR_DISK_HANGS, "has a disk that hangs",
-            "The disk on %s has completed nothing for 15 seconds or more. Check the kernel's "
-            "log there and the provider's storage, and reboot or replace the host",
-            few_text(s->arena, &hosts));
+        scan_refer(s,
+                   scan_report(s, PROBLEM_MIRROR_DISK_HANGS, "has a disk that hangs",
+                               "The disk on %s has completed nothing for 15 seconds or more. "
+                               "Reboot or replace that host",
+                               few_text(s->arena, &hosts)),
+                   "journalctl -k");
     if (m->went_back_at != 0 && s->now_ns - m->went_back_at < DAY_NS) {
         Skep__Problem *p = scan_report(
             s, PROBLEM_MIRROR_WENT_BACK, "has met an older copy",
@@ -251,16 +269,14 @@ static void find_in_size(struct scan *s, const Skep__Mirror *m)
     Skep__Problem *p = scan_report(
         s, PROBLEM_MIRROR_FILLING,
         m->free_bytes == 0 || (lacks_inodes && m->free_inodes == 0) ? "is full" : "is nearly full",
-        "It has %s free of %s%s. Delete data (see also 'ctl volume ls --deleted'), or raise the "
-        "size %s",
-        bytes_text(s, m->free_bytes), bytes_text(s, m->size_bytes),
+        "It has %s free of %s%s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
+        bytes_text(s, m->size_bytes),
         lacks_inodes
             ? arena_printf(s->arena, ", and inodes for only %" PRIu64 " more files", m->free_inodes)
             : "",
-        m->stack[0] != '\0'
-            ? "under x-skep in its file, and deploy that"
-            : arena_printf(s->arena, "with 'ctl service update --volume-mirror SIZE %s'", s->name));
+        m->stack[0] != '\0' ? "under x-skep in its file" : "in its service's --volume-mirror");
 
+    scan_refer(s, p, "ctl volume ls --deleted");
     if (is_below(m->used_bytes, m->free_bytes, FREE_CRITICAL_PERCENT) ||
         is_below(m->used_inodes, m->free_inodes, FREE_CRITICAL_PERCENT))
         p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
@@ -271,12 +287,18 @@ static void find_in_comparison(struct scan *s, const Skep__Mirror *m)
     const Skep__MirrorComparison *c = m->comparing;
     const char *error = c != NULL ? comparison_findings(c->findings)->error : "";
 
-    if (m->difference != NULL)
-        scan_report(s, PROBLEM_MIRROR_DIFFERED, "had different copies", "%s%s",
-                    comparison_report(s->arena, m),
-                    c != NULL ? ""
-                              : ". Check the data and both disks; 'ctl volume verify VOLUME' then "
-                                "ends this warning");
+    if (m->difference != NULL) {
+        Skep__Problem *p = scan_report(
+            s, PROBLEM_MIRROR_DIFFERED, "had different copies", "%s%s",
+            comparison_report(s->arena, m),
+            c != NULL ? "" : ". Check the data and both disks before you compare them again");
+        Skep__VolumeVerifyRequest request = SKEP__VOLUME_VERIFY_REQUEST__INIT;
+        const Skep__Volume *v = c == NULL ? volume_of(s, m) : NULL;
+
+        request.ref = (char *)(v != NULL ? volume_name(v) : "");
+        (void)scan_offer(s, p, SKEP__METHOD__METHOD_VOLUME_VERIFY, &request.base,
+                         "ctl volume verify %s", request.ref);
+    }
     if (c != NULL && mirror_side_is_current(mirror_standby_side(m)) &&
         !comparison_favours_standby(m) && (error[0] != '\0' || s->now_ns - c->advanced_at > DAY_NS))
         scan_report(s, PROBLEM_MIRROR_NOT_COMPARED, "cannot compare its copies",

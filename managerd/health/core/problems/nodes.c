@@ -7,6 +7,7 @@
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/unheard.h"
 #include "managerd/model/network_ports.h"
+#include "proto/control.pb-c.h"
 
 /* Nodes renew their certificates before 80 % of the lifetime has passed. */
 enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
@@ -14,6 +15,20 @@ enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
 bool node_is_retired(const Skep__Node *node)
 {
     return node_is_drained(node) && node_is_down(node) && node->manager == NULL;
+}
+
+void offer_drain_or_end(struct scan *s, Skep__Problem *p, const Skep__Node *node)
+{
+    Skep__NodeUpdateRequest request = SKEP__NODE_UPDATE_REQUEST__INIT;
+    Skep__NodeSpec spec = *node->spec;
+
+    spec.availability = node_is_drained(node) ? SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE
+                                              : SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
+    request.id = node->id;
+    request.spec = &spec;
+    (void)scan_offer(s, p, SKEP__METHOD__METHOD_NODE_UPDATE, &request.base,
+                     "ctl node update --availability %s %s",
+                     node_is_drained(node) ? "active" : "drain", scan_node_name(s, node->id));
 }
 
 /* Returns the sentence that names the services with closed ports and the remedy, or "". */
@@ -47,9 +62,10 @@ static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
     struct few faults = { 0 };
 
     if (d->disk_full[0] != '\0')
-        scan_report(s, PROBLEM_NODE_DISK_FULL, "takes no new tasks",
-                    "%s. Run 'docker system df' on it, and 'ctl volume ls --deleted'",
-                    d->disk_full);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_NODE_DISK_FULL, "takes no new tasks",
+                               "%s. See 'docker system df' on it", d->disk_full),
+                   "ctl volume ls --deleted");
     if (d->degraded[0] != '\0' && strcmp(d->degraded, d->disk_full) != 0)
         few_add(&faults, d->degraded);
     else if (d->engine_down)
@@ -74,13 +90,15 @@ static void find_in_certificate(struct scan *s, int64_t issued_ns, int64_t expir
     if (expires_ns < s->now_ns) {
         Skep__Problem *p =
             scan_report(s, PROBLEM_CERTIFICATE_EXPIRING, "has an expired certificate",
-                        "It expired %s. See 'ctl swarm renew'", scan_when(s, expires_ns));
+                        "It expired %s", scan_when(s, expires_ns));
 
+        scan_refer(s, p, "ctl swarm renew --help");
         p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
     } else if (issued_ns != 0 && due_ns < s->now_ns) {
-        scan_report(s, PROBLEM_CERTIFICATE_EXPIRING, "has not renewed its certificate",
-                    "It expires %s. Run 'journalctl -u skep-agentd -u skep-managerd' on the host",
-                    scan_when(s, expires_ns));
+        scan_refer(s,
+                   scan_report(s, PROBLEM_CERTIFICATE_EXPIRING, "has not renewed its certificate",
+                               "It expires %s. Its own log says why", scan_when(s, expires_ns)),
+                   "journalctl -u skep-agentd -u skep-managerd");
     }
 }
 
@@ -105,34 +123,28 @@ bool host_is_unheard(const struct scan *s, const char *node_id)
     return p != NULL && ((const struct finding *)p)->host_answers;
 }
 
-const char *advice_on_agent(const struct scan *s, const Skep__Node *node)
-{
-    if (!host_answers(s, node))
-        return "";
-    return ": the host answers, but its agent does not. Run 'systemctl status skep-agentd' on it";
-}
-
 void find_in_node(struct scan *s, const void *object)
 {
     static const Skep__NodeStatus unknown = SKEP__NODE_STATUS__INIT;
     const Skep__Node *node = object;
     const Skep__NodeStatus *status = node->status != NULL ? node->status : &unknown;
-    Skep__Problem *p = NULL;
 
     if (node_is_retired(node))
         return;
-    if (node_is_down(node))
-        p = scan_report(s, PROBLEM_NODE_DOWN, "is down", "%s%s", status->message,
-                        advice_on_agent(s, node));
-    else if (!node_is_ready(node))
-        p = scan_report(s, PROBLEM_NODE_DISCONNECTED,
-                        node_lacks_engine(node) ? "is not ready" : "is not connected", "%s%s",
-                        status->message, advice_on_agent(s, node));
-    else if (node->description != NULL)
-        find_in_description(s, node->description);
-    if (p != NULL) {
+    if (!node_is_ready(node)) {
+        bool down = node_is_down(node), answers = host_answers(s, node);
+        Skep__Problem *p = scan_report(s, down ? PROBLEM_NODE_DOWN : PROBLEM_NODE_DISCONNECTED,
+                                       down                      ? "is down"
+                                       : node_lacks_engine(node) ? "is not ready"
+                                                                 : "is not connected",
+                                       "%s%s", status->message, answers ? ONLY_AGENT_SILENT : "");
+
         p->started_at = status->since;
-        ((struct finding *)p)->host_answers = host_answers(s, node);
+        ((struct finding *)p)->host_answers = answers;
+        if (answers)
+            scan_refer(s, p, AGENT_COMMAND);
+    } else if (node->description != NULL) {
+        find_in_description(s, node->description);
     }
     if (node->certificate_expires_at != 0)
         find_in_certificate(s, node->certificate_issued_at, node->certificate_expires_at);
@@ -203,11 +215,14 @@ static void find_in_stranger(struct scan *s, const char *id, const Skep__Node *s
     s->id = id;
     s->name = scan_node_name(s, id);
     if (silent != NULL && host_is_unheard(s, silent->id))
-        scan_report(s, PROBLEM_PATH_FAILING,
-                    arena_printf(s->arena, "cannot reach %s", object_name(&silent->base)),
-                    "Without its agent, that host learns of no new hosts or keys in the network "
-                    "%s. Run 'systemctl status skep-agentd' on it",
-                    object_name(network));
+        scan_refer(
+            s,
+            scan_report(
+                s, PROBLEM_PATH_FAILING,
+                arena_printf(s->arena, "cannot reach %s", object_name(&silent->base)),
+                "Without its agent, that host learns of no new hosts or keys in the network %s",
+                object_name(network)),
+            AGENT_COMMAND);
 }
 
 static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
@@ -250,10 +265,10 @@ static void find_in_paths(struct scan *s, struct peer *peers, size_t peer_count)
         if (p->conflict != NULL)
             scan_report(s, PROBLEM_PATH_FAILING, summary, "%s", p->conflict);
         else
-            scan_report(s, PROBLEM_PATH_FAILING, summary,
-                        "Packets are lost in the network %s. Run 'ctl network check %s', which "
-                        "names the port that firewalls must allow",
-                        p->network, p->network);
+            scan_refer(s,
+                       scan_report(s, PROBLEM_PATH_FAILING, summary,
+                                   "Packets are lost in the network %s", p->network),
+                       "ctl network check %s", p->network);
     }
 }
 

@@ -84,10 +84,10 @@ void find_in_restore(struct scan *s, const void *object)
     const struct few stopped = left_stopped(s->store, run);
 
     if (stopped.count > 0)
-        scan_report(s, PROBLEM_RESTORE_UNFINISHED, "has an unfinished restore",
-                    "%s. These services stay stopped: %s. When the cause is removed, run the same "
-                    "'ctl backup restore' again",
-                    run->error, few_text(s->arena, &stopped));
+        scan_report(
+            s, PROBLEM_RESTORE_UNFINISHED, "has an unfinished restore",
+            "%s. These services stay stopped: %s. When the cause is removed, repeat the restore",
+            run->error, few_text(s->arena, &stopped));
     else if (!run->cancelled && s->now_ns - run->ended_at < RECENT_NS &&
              !was_repeated(s->store, run, NULL) && !awaits_only_starts(run))
         scan_report(s, PROBLEM_RESTORE_UNFINISHED, "has a failed restore", "%s", run->error);

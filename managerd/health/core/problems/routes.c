@@ -33,19 +33,17 @@ static struct kind_of_fault classify(const struct scan *s, const Skep__RouteStat
 static void report_route(struct scan *s, const Skep__RouteStatus *r)
 {
     const struct kind_of_fault fault = classify(s, r);
-    const char *detail = r->error;
 
-    if (r->state == ROUTE_STATE(RENEWAL_FAILING))
-        detail = arena_printf(s->arena, "%s. The certificate expires %s", detail,
-                              scan_when(s, r->expires_at));
-    if (r->attempt_at != 0 && fault.code != PROBLEM_PROXY_FAILED)
-        detail = arena_printf(s->arena, "%s. The next attempt is %s", detail,
-                              scan_when(s, r->attempt_at));
     s->id = r->service_id;
     s->name = r->service_name;
     Skep__Problem *p = scan_report(
-        s, fault.code, arena_printf(s->arena, "%s %s", fault.summary, r->name), "%s", detail);
+        s, fault.code, arena_printf(s->arena, "%s %s", fault.summary, r->name), "%s", r->error);
 
+    if (r->state == ROUTE_STATE(RENEWAL_FAILING))
+        scan_detail(s, p, "The certificate expires %s", scan_when(s, r->expires_at));
+    if (r->attempt_at != 0 && fault.code != PROBLEM_PROXY_FAILED)
+        scan_detail(s, p, "The next attempt is %s", scan_when(s, r->attempt_at));
+    scan_refer(s, p, "ctl route ls");
     if (r->state == ROUTE_STATE(FAILED))
         p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
     /* One name stands for the service's others, but must not hide a worse one. */

@@ -17,6 +17,8 @@
 #define START_MAX_NS (5 * MINUTE_NS)
 #define RECENT_NS HOUR_NS
 #define BACKUP_AGE_MAX_NS (2 * DAY_NS)
+#define ONLY_AGENT_SILENT ": the host answers, but its agent does not"
+#define AGENT_COMMAND "systemctl status skep-agentd"
 
 #define SCAN_FORMAT(text, format)                                                                  \
     do {                                                                                           \
@@ -78,6 +80,8 @@ const Skep__Problem *scan_open(const struct scan *s, enum problem_code code, con
 enum problem_code scan_code_of(const Skep__Problem *p);
 /* Adds the sentence "WHAT: NAMES." to what was not checked, if there are names. */
 void scan_unchecked(struct scan *s, const char *what, const struct few *names);
+/* Returns the leader's view for its cores; without one, only the store and the time. */
+struct core_env scan_env(const struct scan *s);
 const char *scan_node_name(const struct scan *s, const char *node_id);
 /* Returns "2 hours ago" or "in 2 hours". */
 const char *scan_when(const struct scan *s, int64_t at_ns);
@@ -114,8 +118,10 @@ void services_unsettle(struct problems *p);
 bool node_is_retired(const Skep__Node *node);
 /* Tells whether find_in_node() has found the node down, although its host answers. */
 bool host_is_unheard(const struct scan *s, const char *node_id);
-/* Returns a colon and the advice for a host that runs although its agent is silent, or "". */
-const char *advice_on_agent(const struct scan *s, const Skep__Node *node);
+/* Offers to drain the node, or to make it active if it is drained. */
+void offer_drain_or_end(struct scan *s, Skep__Problem *p, const Skep__Node *node);
+/* Says how to go on without the volume's host, and gives p the best way as its command. */
+void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v);
 /* Returns NULL if the leader has none from this node. */
 const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id);
 /* Tells whether find_in_backups() would leave this problem out, although it may go on. */

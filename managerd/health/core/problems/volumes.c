@@ -11,6 +11,7 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/volumes/core/plan.h"
+#include "proto/volume_moves.pb-c.h"
 
 #define FIRST_STANDBY_NS (15 * MINUTE_NS)
 enum { STANDBY_INTERVALS_MAX = 3 };
@@ -44,27 +45,36 @@ static void find_in_standby(struct scan *s, const Skep__Volume *v, int64_t inter
                     scan_when(s, copy->taken_at), text_format_duration(interval, interval_ns));
 }
 
-static void find_in_move(struct scan *s, const Skep__Volume *v)
+/* Tells whether the leader has begun the move, and nothing asks for it any more. */
+static bool is_called_off(const struct scan *s, const Skep__Volume *v, const struct core_env *env)
 {
     const Skep__VolumeOperation *last = v->last_move;
+    const struct plan plan = plan_gather(env, s->arena, v);
 
-    if (v->drain_error[0] != '\0') {
-        scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node", "%s",
-                    v->drain_error);
-    } else if (last != NULL && last->error[0] != '\0' && !last->cancelled &&
-               volume_moving(v) == NULL && s->now_ns - last->ended_at < RECENT_NS) {
-        Skep__Problem *p =
-            scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "was not moved", "%s", last->error);
-
-        p->started_at = last->ended_at;
-    }
+    return last->automatic && last->type == VOLUME_TYPE(MOVE) &&
+           (v->mirror_id[0] == '\0' || volume_is_change_of_sides(last)) &&
+           !node_is_drained(store_node(s->store, v->holder->node_id)) &&
+           !plan_is_misplaced(env, v) && siblings_are_apart(&plan);
 }
 
-static void find_in_siblings(struct scan *s, const Skep__Volume *v)
+static void find_in_moves(struct scan *s, const Skep__Volume *v, const Skep__Node *holder)
 {
-    const struct core_env plain = { .store = s->store, .wall_ns = s->now_ns };
-    const char *node = siblings_parting_to(s->facts->env != NULL ? s->facts->env : &plain, v);
+    const struct core_env env = scan_env(s);
+    const Skep__VolumeOperation *last = v->last_move;
+    const char *node = siblings_parting_to(&env, v);
+    Skep__Problem *p = NULL;
 
+    if (v->drain_error[0] != '\0') {
+        p = scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node", "%s",
+                        v->drain_error);
+    } else if (last != NULL && last->error[0] != '\0' && !last->cancelled &&
+               volume_moving(v) == NULL && s->now_ns - last->ended_at < RECENT_NS &&
+               !is_called_off(s, v, &env)) {
+        p = scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "was not moved", "%s", last->error);
+        p->started_at = last->ended_at;
+    }
+    if (p != NULL && node_is_ready(holder) && node_is_drained(holder))
+        offer_drain_or_end(s, p, holder);
     if (node != NULL)
         scan_report(s, PROBLEM_VOLUME_CROWDED, "is leaving the host of a service of the same image",
                     "It goes to %s while all services of that image run. Switch off no other host "
@@ -72,28 +82,55 @@ static void find_in_siblings(struct scan *s, const Skep__Volume *v)
                     node);
 }
 
-static const char *advice(const struct scan *s, const Skep__Volume *v, bool in_use)
+/* A restore or a release is a decision, so only a failover to the newest data is offered. */
+void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v)
 {
-    return in_use ? arena_printf(s->arena, ". If it does not come back, %s",
-                                 volume_advice(s->arena, s->store, v, s->now_ns))
-                  : "";
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    const Skep__VolumeCopy *c = volume_best_copy(s->store, v);
+
+    scan_detail(s, p, "If it does not come back, %s",
+                volume_advice(s->arena, s->store, v, s->now_ns));
+    char *detail = p->detail; /* it has the command already, with its condition */
+
+    request.ref = arena_printf(s->arena, "%s@%s", volume_name(v), v->holder->hostname);
+    if (c != NULL && c->taken_at >= v->backed_up_at &&
+        scan_offer(s, p, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &request.base,
+                   "ctl volume failover %s", request.ref)) {
+        p->detail = detail;
+        p->explanation = arena_printf(s->arena,
+                                      "%s If it does not come back, the command goes on with the "
+                                      "copy on %s from %s, without the later writes.",
+                                      p->explanation, c->host->hostname, scan_when(s, c->taken_at));
+    } else if (v->n_claims > 0 && volume_claimant(s->store, v, v->claims[0]) != NULL) {
+        scan_refer(s, p, "ctl why %s", v->claims[0]->service);
+    }
 }
 
-static void report_holder(struct scan *s, const Skep__Volume *v, const Skep__Node *holder,
-                          bool in_use)
+static void report_loss(struct scan *s, const Skep__Volume *v, const Skep__Node *holder,
+                        bool in_use)
 {
-    if (host_is_unheard(s, v->holder->node_id))
-        scan_report(s, PROBLEM_VOLUME_UNAVAILABLE, "is not available to new tasks",
-                    "Its data is on %s%s. A task there may still take writes, which a failover or "
-                    "a release would lose",
-                    v->holder->hostname, advice_on_agent(s, holder));
-    else
-        scan_report(
-            s, PROBLEM_VOLUME_UNAVAILABLE, "is not available", "Its data is on %s, which %s%s%s",
-            v->holder->hostname, holder != NULL ? "is down" : "was removed",
+    const char *host = v->holder->hostname;
+    Skep__Problem *p;
+
+    if (volume_is_missing(v)) {
+        p = scan_report(s, PROBLEM_VOLUME_MISSING, "is missing", "The node %s no longer has it",
+                        host);
+    } else if (host_is_unheard(s, v->holder->node_id)) {
+        p = scan_report(s, PROBLEM_VOLUME_UNAVAILABLE, "is not available to new tasks",
+                        "Its data is on %s" ONLY_AGENT_SILENT, host);
+        scan_refer(s, p, AGENT_COMMAND);
+        scan_detail(s, p,
+                    "A task there may still take writes, which a failover or a release would lose");
+        return;
+    } else {
+        p = scan_report(
+            s, PROBLEM_VOLUME_UNAVAILABLE, "is not available", "Its data is on %s, which %s%s",
+            host, holder != NULL ? "is down" : "was removed",
             in_use && node_reason(holder) == REASON(NODE_DOWN) ? ". That host " UNHEARD_WARNING
-                                                               : "",
-            advice(s, v, in_use));
+                                                               : "");
+    }
+    if (in_use)
+        advise_on_loss(s, p, v);
 }
 
 /* An unfinished restore is a problem of its own, and repeating it is the way out. */
@@ -142,10 +179,12 @@ static void find_in_left(struct scan *s, const Skep__Volume *v)
         if (service == NULL || !has_started_without(s->store, service, v) ||
             volume_settings_of(s->store, now).policy == SKEP__VOLUME_POLICY__VOLUME_POLICY_FRESH)
             continue;
-        scan_report(s, PROBLEM_VOLUME_LEFT, "has files that its service lacks",
-                    "It seemed empty when %s was lost. 'ctl backup export %s@%s FILE' saves the "
-                    "files, and ends this warning",
-                    v->holder->hostname, s->name, v->holder->hostname);
+        scan_refer(
+            s,
+            scan_report(s, PROBLEM_VOLUME_LEFT, "has files that its service lacks",
+                        "It seemed empty when %s was lost. Saving the files ends this warning",
+                        v->holder->hostname),
+            "ctl backup export %s@%s %.12s.tar", s->name, v->holder->hostname, s->name);
         return;
     }
 }
@@ -171,22 +210,20 @@ void find_in_volume(struct scan *s, const void *object)
     if (is_removed(v))
         return;
     s->name = volume_name(v);
-    if (volume_is_missing(v))
-        scan_report(s, PROBLEM_VOLUME_MISSING, "is missing", "The node %s no longer has it%s",
-                    v->holder->hostname, advice(s, v, settings.in_use));
-    else if (node_is_down(holder) && v->mirror_id[0] == '\0' && /* its mirror says more */
-             !is_dispensable(v, &settings) &&
-             (settings.in_use || (holder != NULL && !node_is_retired(holder))))
-        report_holder(s, v, holder, settings.in_use);
+    if (volume_is_missing(v) ||
+        (node_is_down(holder) && v->mirror_id[0] == '\0' && /* its mirror says more */
+         !is_dispensable(v, &settings) &&
+         (settings.in_use || (holder != NULL && !node_is_retired(holder)))))
+        report_loss(s, v, holder, settings.in_use);
     else if (settings.standby_ns > 0)
         find_in_standby(s, v, settings.standby_ns);
-    find_in_move(s, v);
-    find_in_siblings(s, v);
+    find_in_moves(s, v, holder);
     find_in_left(s, v);
     /* A volume that was never backed up may be a cache. */
     if (backup_repository(s->store) == NULL && settings.in_use && v->backed_up_at > 0 &&
         s->now_ns - v->backed_up_at > BACKUP_AGE_MAX_NS)
-        scan_report(s, PROBLEM_VOLUME_BACKUP_OLD, "has no recent backup",
-                    "The last one was made %s. Run 'ctl backup export %s FILE'",
-                    scan_when(s, v->backed_up_at), s->name);
+        scan_refer(s,
+                   scan_report(s, PROBLEM_VOLUME_BACKUP_OLD, "has no recent backup",
+                               "The last one was made %s", scan_when(s, v->backed_up_at)),
+                   "ctl backup export %s@%s %s.tar", s->name, v->holder->hostname, s->name);
 }

@@ -16,7 +16,7 @@
 #define DRAIN "spec.availability=AVAILABILITY_DRAIN"
 #define DOWN "status.state=NODE_DOWN"
 #define FATE(name) SKEP__LOST_ENTRANCE__FATE__##name
-#define COMMAND "run 'ctl cluster update --floating-address " V4 "'"
+#define COMMAND "Run 'ctl cluster update --floating-address " V4 "'"
 
 enum { HOSTS = 4, STEP_MS = 1000 }; /* n1 to n3 */
 
@@ -207,7 +207,7 @@ TEST(a_host_that_the_provider_refuses_is_passed_over_and_not_counted_on)
     ck_assert_str_eq(trail, "3");
     ck_assert_int_eq(fate_without("n3"), FATE(STRANDED));
     assert_status("floating-address-at-risk: ");
-    assert_status("n2 was refused by the provider. After a repair, " COMMAND);
+    assert_status("n2 was refused by the provider. Repair that before you try again. " COMMAND);
 
     change("n1", "status.state=NODE_READY");
     change("n1", STATUS "held=false");

@@ -239,12 +239,13 @@ TEST(a_host_whose_agent_alone_is_dead_is_fenced)
     ck_assert_uint_gt(drbd_frozen_ticks(d), 0);
 }
 
-TEST_LOOP(an_absent_host_explains_only_a_missing_link, 0, 4)
+/* The other host says nothing of the link, as just after its boot; or is down; or lacks it too. */
+TEST_LOOP(a_missing_link_is_not_reported_on_the_word_of_one_host, 0, 6)
 {
     Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
     Skep__MirrorStatus *status = MESSAGE_NEW(&arena, mirror_status);
 
-    if (_i >= 2)
+    if (_i / 2 == 1)
         power(1, false);
     run_ms(2000);
     drbd_set_agent(d, 0, false);
@@ -258,9 +259,15 @@ TEST_LOOP(an_absent_host_explains_only_a_missing_link, 0, 4)
     LIST_ADD(&arena, report.n_statuses, report.statuses, status);
     keeper_check_sessions(drbd_keeper(d), NULL, NULL);
     ck_assert(keeper_report(drbd_keeper(d), "n0", &report));
+    if (_i / 2 == 2) {
+        drbd_set_agent(d, 1, false);
+        status->primary = status->mounted = false;
+        status->disk_id = mirror_standby_side(mirror())->disk_id;
+        ck_assert(keeper_report(drbd_keeper(d), "n1", &report));
+    }
     world_wake_cores(w);
     run_ms(30000);
-    ck_assert_str_eq(mirror_active_side(mirror())->error, _i == 3 ? "" : "a fault");
+    ck_assert_str_eq(mirror_active_side(mirror())->error, _i == 1 || _i == 3 ? "" : "a fault");
 }
 
 TEST(a_broken_link_keeps_the_active_side)

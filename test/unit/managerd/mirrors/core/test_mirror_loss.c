@@ -105,9 +105,9 @@ static const struct {
 } remains[] = {
     { "sides[0].whole=false sides[1].went_back.count=1", "mount the disk on n0", false },
     { "sides[0].whole=false sides[1].went_back.count=1", "newer disk back", true },
-    { "sides[0].whole=false sides[1].went_back.count=0", "upgrade its agent", true },
+    { "sides[0].whole=false sides[1].went_back.count=0", "--from n1'", true },
     { "sides[0].went_back.count=1 sides[1].hangs=true", "when that host is up", true },
-    { "sides[0].whole=false sides[1].state=STALE", "what an older copy lacks", true },
+    { "sides[0].whole=false sides[1].state=STALE", "gives up the later writes for good", true },
     { "sides[0].whole=false sides[0].went_back.count=1 sides[1].whole=false", "disk on n1", true },
     { "sides[1].hangs=true", "when that host is up", true },
     { "in_doubt=true", "Start the hosts", true },
@@ -188,7 +188,7 @@ TEST(a_host_that_has_joined_again_is_asked_for_its_disk)
     drbd_lose_disks(d, 0);
     join_again(0);
     refused(fail_over(""), "; repair host n0, or switch it off");
-    contains(status_text(&arena, w->store, w->wall_ns), " with its disk. If it is gone");
+    contains(status_text(&arena, w->store, w->wall_ns), "No host with all its writes is left");
 }
 
 TEST_LOOP(no_name_cuts_the_advice_of_a_failover, 0, 2)
@@ -242,7 +242,7 @@ TEST_LOOP(the_host_of_the_last_copy_is_to_be_switched_off_if_it_hangs, 0, 2)
     run_ms(30000);
     if (_i == 1)
         lose_volume();
-    contains(status_text(&arena, w->store, w->wall_ns), "switch the host off; once it is down");
+    contains(status_text(&arena, w->store, w->wall_ns), "or else switch the host off");
     power(0, false);
     run_ms(30000);
     refused(fail_over(""), "the copy on n1 lacks the writes since");
@@ -257,17 +257,21 @@ static void check_advice(void)
 {
     const char *status = status_text(&arena, w->store, w->wall_ns), *answer = "";
 
-    if (strstr(status, "says what") != NULL && strstr(status, "once it is down") == NULL) {
+    if (strstr(status, "says what") != NULL) {
         ck_assert_msg(mirror_is_meant(w->store, data(), "") && fail_over("") < 0, "%s", status);
         answer = w->e.message;
         ck_assert_msg(strstr(answer, "'ctl status' says why") == NULL, "%s: %s", status, answer);
     }
+    ck_assert_msg(strstr(status, "VOLUME") == NULL && strstr(status, "NODE") == NULL, "%s", status);
     for (size_t i = 0; i < 2; i++) {
         const Skep__MirrorSide *side = mirror_side_on(mirror(), nodes[i]);
         const Skep__Node *node = store_node(w->store, nodes[i]);
 
         if (names(status, "", nodes[i], " has all"))
             ck_assert_msg(side->whole && side->went_back == NULL && mirror_side_is_current(side),
+                          "%s", status);
+        if (strstr(status, "gives up the later writes") != NULL)
+            ck_assert_msg(node == NULL || side->went_back != NULL || !mirror_side_is_current(side),
                           "%s", status);
         if (names(answer, "repair host ", nodes[i], ""))
             ck_assert_msg(node_is_ready(node) && !side->whole, "%s: %s", status, answer);
@@ -309,6 +313,34 @@ TEST_LOOP(no_state_gets_advice_that_is_false_or_acts_unasked, 0, 18)
         put(&m->base);
         check_advice();
     }
+}
+
+TEST(a_stale_copy_is_offered_only_when_no_host_is_left_to_wait_for)
+{
+    leave_stale_copy();
+    const Skep__Problem *p = status_problem(&arena, w->store, w->wall_ns, "mirror-unavailable");
+
+    ck_assert_str_eq(p->command, "ctl volume failover data");
+    ck_assert_ptr_null(p->remedy);
+    world_node_remove(w, "n0");
+    p = status_problem(&arena, w->store, w->wall_ns, "mirror-unavailable");
+    ck_assert_str_eq(p->command, "ctl volume failover data --from n1");
+    ck_assert_ptr_nonnull(p->remedy);
+    contains(p->explanation, "gives up the later writes for good");
+    ck_assert_int_eq(fail_over("n1"), 0);
+}
+
+TEST(a_current_copy_on_a_drained_host_still_counts)
+{
+    world_node_availability(w, "n1", DRAIN);
+    run_ms(5000);
+    const Skep__Problem *p = status_problem(&arena, w->store, w->wall_ns, "mirror-one-copy");
+
+    contains(p->summary, "has two copies");
+    ck_assert_str_eq(p->command, "ctl node update --availability active n1");
+    power(0, false);
+    run_ms(120000);
+    ck_assert(writes());
 }
 
 TEST(a_manager_is_to_become_a_worker_before_its_removal)

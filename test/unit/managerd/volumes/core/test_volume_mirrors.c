@@ -250,7 +250,7 @@ static const char *status(void)
 }
 
 /* Once the mirror's nodes have been removed, a failover needs a volume's name, and it acts. */
-TEST(the_status_of_a_lost_mirror_in_doubt_asks_for_a_volume)
+TEST(the_status_of_a_lost_mirror_in_doubt_advises_on_a_volume)
 {
     deploy("db", MIRROR DATA);
     run_s(5);
@@ -264,7 +264,7 @@ TEST(the_status_of_a_lost_mirror_in_doubt_asks_for_a_volume)
     for (size_t i = 0; i < m->n_sides; i++)
         store_tx_remove(w.tx, SKEP__KIND__KIND_NODE, m->sides[i]->node_id, 0);
     ck_assert_int_eq(world_apply(&w, w.tx), 0);
-    contains(status(), "go on with an older copy by 'ctl volume failover VOLUME'");
+    contains(status(), "If it does not come back, ");
 }
 
 static void join_again(const char *old, const char *id)

@@ -303,9 +303,9 @@ static const struct {
     { { .mirror = "went_back_host=m1,m2 went_back_at=999h" }, "on each of m1,m2 lacked" },
     { { .mirror = "sides[0].went_back.count=1 sides[0].stamp.written_at=1h "
                   "sides[1].went_back.count=1 sides[1].stamp.written_at=1h" },
-      "naming the copy that was written last" },
+      "so put the newer disk back" },
     { { .mirror = "sides[0].went_back.count=1 sides[1].state=STALE sides[1].whole=false" },
-      "Every copy has gone back" },
+      "Every current copy has gone back" },
     { { .mirror = "sides[1].node_id=gone" }, "m2 was removed. It gets a second copy when" },
     { { .mirror = "used_bytes=1000" }, "is full: It has 0B free" },
     { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
@@ -336,9 +336,10 @@ TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
 
 TEST(a_lost_mirror_with_a_former_side_advises_a_failover)
 {
-    build(&(struct row){ .mirror = LOST " former_sides[0].created=true former_sides[0].node_id=n3 "
-                                        "former_sides[0].hostname=m3 former_sides[0].whole=true",
-                         .volume = "mirror_id=d" });
+    build(&(struct row){
+        .mirror = LOST " former_sides[0].created=true former_sides[0].node_id=n3 "
+                       "former_sides[0].hostname=m3 former_sides[0].whole=true",
+        .volume = arena_printf(&f.arena, "mirror_id=d id=%s", volume_new_id("data", &f.prng).s) });
     Skep__Node *node = (Skep__Node *)message_clone_arena(&f.arena, &store_node(f.s, "n3")->base);
 
     node->description->feature_level = LEVEL_NEWEST;
@@ -347,7 +348,7 @@ TEST(a_lost_mirror_with_a_former_side_advises_a_failover)
     store_tx_raise(f.tx, LEVEL_NEWEST);
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
     expect(0, "mirror-unavailable:web!", "");
-    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, "ctl volume failover"));
+    ck_assert_str_eq(p.list->open[0]->command, "ctl volume failover data --from m3");
 }
 
 TEST(hosts_that_refuse_a_floating_address_alike_share_a_sentence)
@@ -617,17 +618,6 @@ TEST(replicas_without_their_agent_have_a_cause_of_their_own)
     ck_assert_str_eq(last->cause, CAUSE_AGENT_SILENT);
 }
 
-TEST_LOOP(no_drain_is_advised_for_data_in_a_folder, 0, 2)
-{
-    build(
-        &(struct row){ .service = _i == 0 ? MOUNT : MOUNT "spec.task.container.mounts[0].type=BIND",
-                       .task = "node_id=n2",
-                       .node = "fitness.verdict=NO_TASKS fitness.fault=PATH fitness.reason=oops" });
-    check_at(NOW_NS);
-    ck_assert_ptr_nonnull(strstr(p.list->open[0]->detail, _i == 0 ? "--availability drain m2"
-                                                                  : "a drain would leave behind"));
-}
-
 TEST(the_limit_keeps_the_worst_and_ends_nothing)
 {
     build(&rows[0]);
@@ -729,7 +719,7 @@ static const struct {
     { .node = "fitness.fault=GATEWAY", .text = "not known", .command = "ctl why web" },
     { "spec.annotations.labels[0].key=com.docker.stack.namespace "
       "spec.annotations.labels[0].value=other",
-      .text = "not known. See 'ctl why web'.", .command = "ctl why web" },
+      .text = "not known. Run 'ctl why web'.", .command = "ctl why web" },
 };
 
 TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))

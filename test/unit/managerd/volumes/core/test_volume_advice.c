@@ -1,0 +1,104 @@
+/* Tests the command that `ctl status` gives for a volume that is lost, or on an unfit host. */
+#include "common/message.h"
+#include "test/lib/disks_rig.h"
+#include "test/lib/status_text.h"
+
+static struct arena texts;
+
+static void end(void)
+{
+    teardown();
+    arena_deinit(&texts);
+    texts = (struct arena){ 0 };
+}
+
+FIXTURE(setup, end);
+
+static const Skep__Problem *problem(const char *code)
+{
+    return status_problem(&texts, w->store, w->wall_ns, code);
+}
+
+static void change_node(const char *id, const char *assignments)
+{
+    ProtobufCMessage *node = message_clone_arena(&texts, &store_node(w->store, id)->base);
+
+    spec_set_all(node, &texts, assignments);
+    store_tx_update(w->tx, node, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+#define FOLDER                                                                                     \
+    " task.container.mounts[1].type=BIND task.container.mounts[1].source=/srv "                    \
+    "task.container.mounts[1].target=/srv"
+
+static const struct {
+    const char *fault, *spec;
+    bool alone, drains;
+} unfit[] = {
+    { "fitness.fault=PATH", DATA "data", .drains = true },
+    { "fitness.fault=DISK fitness.symptom.cause=DISK_FULL", DATA "data", .drains = true },
+    { "fitness.fault=DISK fitness.symptom.cause=DISK_HANGS", DATA "data", .drains = false },
+    { "fitness.fault=ENGINE", DATA "data", .drains = false },
+    { "fitness.fault=PATH", DATA "data" FOLDER, .drains = false },
+    { "fitness.fault=PATH", DATA "data", .alone = true },
+};
+
+TEST_LOOP(a_drain_is_advised_only_if_it_can_move_the_data, 0, ARRAY_LEN(unfit))
+{
+    create("db", unfit[_i].spec);
+    for (size_t i = 1; unfit[_i].alone && i < DISKS_HOSTS; i++)
+        world_node_availability(w, nodes[i], DRAIN);
+    change_node("n0", arena_printf(&texts, "fitness.verdict=NO_TASKS fitness.reason=oops %s",
+                                   unfit[_i].fault));
+    const Skep__Problem *p = problem("node-unfit");
+
+    contains(p->detail, "Service db has its only copy of data there");
+    ck_assert_str_eq(p->command, unfit[_i].drains ? "ctl node update --availability drain n0" : "");
+    ck_assert_int_eq(p->remedy != NULL, unfit[_i].drains);
+    ck_assert_int_eq(strstr(p->detail, "--availability") != NULL, unfit[_i].drains);
+}
+
+/* In the second case the move has not failed yet. */
+TEST_LOOP(the_end_of_a_drain_ends_the_warning_about_its_move, 0, 2)
+{
+    create("db", DATA "data");
+    for (size_t i = 1; _i == 0 && i < DISKS_HOSTS; i++)
+        disks_set_full(d, nodes[i], true);
+    world_node_availability(w, "n0", DRAIN);
+    run_until(VOLUME_PHASE(COPYING));
+    while (_i == 0 && volume("data")->operation != NULL)
+        run_ms(WORLD_TICK_MS);
+    if (_i == 0)
+        ck_assert_str_eq(problem("volume-not-moved")->command,
+                         "ctl node update --availability active n0");
+    world_node_availability(w, "n0", ACTIVE);
+    run_ms(5000);
+    ck_assert_str_ne(volume("data")->last_move->error, "");
+    ck_assert_str_eq(problem("volume-not-moved")->code, "");
+}
+
+TEST(the_failure_of_a_requested_move_stays_listed)
+{
+    create("db", DATA "data");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    disks_set_full(d, "n1", true);
+    run_ms(20 * 1000);
+    ck_assert_str_eq(problem("volume-not-moved")->summary, "was not moved");
+}
+
+/* In the second case a failover is refused, because the other volume has no copy. */
+TEST_LOOP(a_failover_is_advised_only_if_it_would_be_accepted, 0, 2)
+{
+    create("db", _i == 0 ? "volume_standby=1h" DATA "data"
+                         : "task.container.mounts[0].volume_standby=1h" DATA "data" SECOND "other");
+    run_ms(20 * 1000);
+    lose("n0");
+    const Skep__Problem *p = problem("volume-unavailable");
+
+    ck_assert_str_eq(p->command, _i == 0 ? "ctl volume failover data@n0" : "ctl why db");
+    contains(p->detail, p->command);
+    if (_i == 0)
+        contains(p->explanation, "without the later writes");
+    ck_assert_int_eq(disks_failover(d, "data@n0") == 0, _i == 0);
+}
