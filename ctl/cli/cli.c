@@ -343,14 +343,6 @@ static bool is_dockers(struct ctl *c, const char *name)
     return strstr(names, arena_printf(&c->arena, "|%s|", name)) != NULL;
 }
 
-/* Returns the second word of a name like "service ls"; NULL for a name of one word. */
-static const char *second_word(const char *name)
-{
-    const char *space = name != NULL ? strchr(name, ' ') : NULL;
-
-    return space != NULL ? space + 1 : NULL;
-}
-
 /* Guesses the command meant by `ctl word`: the only subcommand of that name, or a similar first
  * word. */
 static const char *meant_first(const char *word)
@@ -360,18 +352,18 @@ static const char *meant_first(const char *word)
     int count = 0;
 
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        const char *second = second_word(cmd->name);
+        const char *space = strchr(cmd->name, ' ');
 
         /* Compose repeats the verbs of other groups, and applies only to a project. Who types
          * `logs` wants a container's output, as in Docker. */
         if (cmd->hidden || strncmp(cmd->name, "compose ", strlen("compose ")) == 0 ||
             strcmp(cmd->name, "route logs") == 0)
             continue;
-        if (second != NULL && strcmp(second, word) == 0) {
+        if (space != NULL && strcmp(space + 1, word) == 0) {
             found = cmd;
             count++;
         }
-        if (second == NULL)
+        if (space == NULL)
             alike_try(&a, cmd->name);
     }
     for (size_t i = 0; cmd_group(i) != NULL; i++)
@@ -383,16 +375,12 @@ static const char *meant_first(const char *word)
 static const char *meant_second(const char *group, const char *word)
 {
     struct alike a = { .typed = word, .size = strlen(word) };
-    size_t size = strlen(group);
 
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        const char *second = second_word(cmd->name);
-
-        if (!cmd->hidden && second != NULL && strncmp(cmd->name, group, size) == 0 &&
-            cmd->name[size] == ' ')
-            alike_try(&a, second);
+        if (cmd_word_in(cmd, group) != NULL)
+            alike_try(&a, cmd_word_in(cmd, group));
     }
-    return a.best != NULL ? a.best - size - 1 : NULL;
+    return a.best != NULL ? a.best - strlen(group) - 1 : NULL;
 }
 
 /* Returns a suggestion to append to an error; "" when meant is NULL. */

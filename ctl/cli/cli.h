@@ -22,10 +22,9 @@ struct cmd;
 struct tunnel;
 
 struct ctl {
-    FILE *out;
-    FILE *err;
+    FILE *out, *err; /* both are line-buffered */
     /* The raw terminals behind out and err; NULL for files and pipes. Writes to them are not
-     * escaped: use them for ctl's own control sequences, after flushing out. */
+     * escaped: use them for ctl's own control sequences, between lines. */
     FILE *out_terminal, *err_terminal;
     size_t columns; /* of the terminal; 0 = unknown, never wrap */
     size_t rows;
@@ -104,6 +103,8 @@ const struct flag *cmd_group_flags(const char *name);
 /* Returns the name of the command group at index; NULL past the last group. */
 const char *cmd_group(size_t index);
 
+/* Returns the second word of a command that the group's help lists; NULL for any other command. */
+const char *cmd_word_in(const struct cmd *cmd, const char *group);
 /* Tells whether an option is the command's own, and not its group's or a global one. */
 bool cmd_lists(const struct cmd *cmd, const char *name);
 /* Runs c->cmd, whose options and arguments are parsed. */

@@ -148,9 +148,8 @@ static void bash_groups(struct ctl *c)
             continue;
         (void)fprintf(c->out, "        %s) _ctl_words '", word);
         for (const struct cmd *p = cmd; p->name != NULL; p++) {
-            if (!p->hidden && strncmp(p->name, word, strlen(word)) == 0 &&
-                p->name[strlen(word)] == ' ')
-                (void)fprintf(c->out, " %s", p->name + strlen(word) + 1);
+            if (cmd_word_in(p, word) != NULL)
+                (void)fprintf(c->out, " %s", cmd_word_in(p, word));
         }
         (void)fprintf(c->out, "' ;;\n");
     }
@@ -274,18 +273,11 @@ static void zsh_command(struct ctl *c, const struct cmd *cmd)
 
 static void zsh_list(struct ctl *c, const char *group)
 {
-    const char *word;
-
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
-        bool inside = group != NULL && strncmp(cmd->name, group, strlen(group)) == 0 &&
-                      cmd->name[strlen(group)] == ' ';
+        const char *word = group != NULL ? cmd_word_in(cmd, group) : NULL;
 
-        if (cmd->hidden || (group != NULL && !inside))
+        if (group != NULL ? word == NULL : !first_word(c, cmd, &word))
             continue;
-        if (group == NULL && !first_word(c, cmd, &word))
-            continue;
-        if (group != NULL)
-            word = cmd->name + strlen(group) + 1;
         (void)fprintf(c->out, " '%s:", word);
         zsh_quote(c->out, group == NULL && cmd_group_summary(word) != NULL ? cmd_group_summary(word)
                                                                            : cmd->summary);

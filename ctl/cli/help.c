@@ -41,13 +41,6 @@ static size_t help_columns(const struct ctl *c)
     return c->columns > 0 ? c->columns : COLUMNS_DEFAULT;
 }
 
-static bool in_group(const struct cmd *cmd, const char *group)
-{
-    size_t size = strlen(group);
-
-    return strncmp(cmd->name, group, size) == 0 && cmd->name[size] == ' ';
-}
-
 /* Returns the size of the first word with the options that follow it. They stay in one line,
  * because a script could take a line that begins with a dash for an option of this command. */
 static size_t unbroken_size(const char *text)
@@ -116,11 +109,11 @@ static void print_group_section(FILE *out, const char *group, const struct secti
                                     : in_section(&expert, cmd->name) ? &expert
                                                                      : NULL;
 
-        if (cmd->hidden || !in_group(cmd, group) || own != s)
+        if (cmd_word_in(cmd, group) == NULL || own != s)
             continue;
         if (count++ == 0)
             (void)fprintf(out, "\n%s:\n", s != NULL ? s->title : "Commands");
-        (void)fprintf(out, "  %-12s %s\n", cmd->name + strlen(group) + 1, cmd->summary);
+        (void)fprintf(out, "  %-12s %s\n", cmd_word_in(cmd, group), cmd->summary);
     }
 }
 

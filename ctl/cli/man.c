@@ -25,18 +25,14 @@ static const char files_section[] =
     "before the service converged.\n"
     ".TP\n.B 125\nAn option does not parse.\n";
 
-static FILE *open_page(struct ctl *c, const char *name)
+static int write_page(struct ctl *c, const struct flags_man *m)
 {
-    const char *path = arena_printf(&c->arena, "%s/%s.1", flags_arg(c->flags, 0), name);
+    const char *path = arena_printf(&c->arena, "%s/%s.1", flags_arg(c->flags, 0), m->name);
     FILE *out = fopen(path, "we");
 
     if (out == NULL)
-        (void)ctl_fail(c, "%s: %s", path, strerror(errno));
-    return out;
-}
-
-static int close_page(struct ctl *c, FILE *out)
-{
+        return ctl_fail(c, "%s: %s", path, strerror(errno));
+    flags_print_man(out, m);
     bool failed = ferror(out) != 0;
 
     if (fclose(out) != 0 || failed)
@@ -51,24 +47,17 @@ static int main_page(struct ctl *c)
         .section = 1,
         .summary = "operate a Skep cluster",
         .synopsis = "ctl [OPTIONS] COMMAND",
+        .description = "ctl talks to a manager of a Skep cluster: to the managerd of this host "
+                       "through its socket, or with --host to another one over mutual TLS. Its "
+                       "commands, options, tables and templates are those of the docker command "
+                       "line.\n\nEvery command has a page of its own, as in ctl-service-create(1).",
         .table = cmd_global_flags(),
         .see_also = "managerd(8), agentd(8)",
     };
-    char *text = NULL;
-    char *extra = NULL;
+    CLEANUP_FREE char *extra = NULL;
     size_t size = 0;
-    FILE *out = open_memstream(&text, &size);
+    FILE *out = open_memstream(&extra, &size);
 
-    ASSERT(out != NULL);
-    (void)fprintf(out,
-                  "ctl talks to a manager of a Skep cluster: to the managerd of this host "
-                  "through its socket, or with --host to another one over mutual TLS. Its "
-                  "commands, options, tables and templates are those of the docker command "
-                  "line.\n\nEvery command has a page of its own, as in ctl-service-create(1).");
-    ASSERT(fclose(out) == 0);
-    m.description = arena_strdup(&c->arena, text);
-    free(text);
-    out = open_memstream(&extra, &size);
     ASSERT(out != NULL);
     (void)fprintf(out, ".SH COMMANDS\n");
     for (const struct cmd *cmd = cmd_table(); cmd->name != NULL; cmd++) {
@@ -83,11 +72,7 @@ static int main_page(struct ctl *c)
     (void)fputs(files_section, out);
     ASSERT(fclose(out) == 0);
     m.extra = extra;
-    out = open_page(c, "ctl");
-    if (out != NULL)
-        flags_print_man(out, &m);
-    free(extra);
-    return out != NULL ? close_page(c, out) : CMD_EXIT_FAILED;
+    return write_page(c, &m);
 }
 
 /* The caller frees the result. */
@@ -125,15 +110,10 @@ static int cmd_page(struct ctl *c, const struct cmd *cmd)
         .extra = examples,
         .see_also = "ctl(1)",
     };
-    FILE *out;
 
     for (char *p = name; *p != '\0'; p++)
         *p = *p == ' ' ? '-' : *p;
-    out = open_page(c, name);
-    if (out == NULL)
-        return CMD_EXIT_FAILED;
-    flags_print_man(out, &m);
-    return close_page(c, out);
+    return write_page(c, &m);
 }
 
 int man_generate(struct ctl *c)

@@ -50,6 +50,14 @@ const struct flag *cmd_group_flags(const char *name)
     return NULL;
 }
 
+const char *cmd_word_in(const struct cmd *cmd, const char *group)
+{
+    size_t size = strlen(group);
+    bool inside = strncmp(cmd->name, group, size) == 0 && cmd->name[size] == ' ';
+
+    return inside && !cmd->hidden ? cmd->name + size + 1 : NULL;
+}
+
 bool cmd_lists(const struct cmd *cmd, const char *name)
 {
     const struct flag *f = cmd->flags;

@@ -96,7 +96,6 @@ static const struct change *find_change(struct ctl *c)
 
 static void note_hidden(struct ctl *c, const char *hidden)
 {
-    (void)fflush(c->out);
     (void)fprintf(c->err, "Note: the %s %s may not see %s.\n", role_limited(c->client),
                   client_role(c->client)->user.name, hidden);
 }

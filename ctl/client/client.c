@@ -151,9 +151,8 @@ static void explain_quorum(FILE *b, const Skep__InfoResponse *info)
 
 const char *client_explain(struct arena *a, const Skep__InfoResponse *info)
 {
-    char *text = NULL;
+    CLEANUP_FREE char *text = NULL;
     size_t size = 0;
-    const char *copy;
     FILE *b = open_memstream(&text, &size);
 
     ASSERT(b != NULL);
@@ -168,9 +167,7 @@ const char *client_explain(struct arena *a, const Skep__InfoResponse *info)
     else if (explained)
         explain_quorum(b, info);
     (void)fclose(b);
-    copy = arena_strdup(a, text);
-    free(text);
-    return copy;
+    return arena_strdup(a, text);
 }
 
 /* ---- calls ---- */
@@ -516,6 +513,8 @@ int client_call(struct client *c, const struct client_request *r, struct arena *
         if (rc == 0 && f->rc < 0) {
             if (worth_retrying(c, r, f, start_ms, &patience_until_ms)) {
                 flight_drop(f);
+                if (client_now_ms(c) - start_ms >= SILENCE_MS)
+                    silence_break(SILENCE_MANAGERS, "");
                 rc = client_sleep(c, retry_pause_ms(c, start_ms), e);
                 if (rc < 0)
                     return rc;

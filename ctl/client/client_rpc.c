@@ -6,7 +6,6 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/buf.h"
@@ -122,11 +121,6 @@ static int load_identity(struct transport *t, struct tls_context **tls, struct e
     return rc;
 }
 
-static int read_identity(struct transport *t, struct err *e)
-{
-    return load_identity(t, &t->tls, e);
-}
-
 /* Opens another connection with a separate TLS context: t->tls belongs to this thread. */
 static struct rpc_client *transport_connect(void *ctx, struct rpc *rpc, struct err *e)
 {
@@ -164,7 +158,7 @@ static int transport_start(void *ctx, const struct client_wire *w, struct client
         return rc;
     /* A cut may mean that the certificate was replaced, with the root CA even. */
     if (t->tls != NULL && t->called && !rpc_client_connected(t->client))
-        (void)read_identity(t, NULL); /* what there was may still do */
+        (void)load_identity(t, &t->tls, NULL); /* what there was may still do */
     t->called = true;
     return rpc_call_start(t->client, &r, transport_done, f, e);
 }
@@ -191,14 +185,10 @@ static void transport_free(void *ctx)
 
     if (t->watching)
         loop_unwatch_fd(t->loop, interrupt.fd);
-    if (t->client != NULL)
-        rpc_client_free(t->client);
-    if (t->rpc != NULL)
-        rpc_free(t->rpc);
-    if (t->tls != NULL)
-        tls_context_free(t->tls);
-    if (t->loop != NULL)
-        loop_free(t->loop);
+    rpc_client_free(t->client);
+    rpc_free(t->rpc);
+    tls_context_free(t->tls);
+    loop_free(t->loop);
     arena_deinit(&t->arena);
     free(t);
 }
@@ -207,12 +197,9 @@ static void transport_free(void *ctx)
 
 static int probe_unix(const char *path)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    CLEANUP_CLOSE int fd = fd_connect_unix(path, true);
 
-    if (strlen(path) >= sizeof(address.sun_path))
-        return ENAMETOOLONG;
-    memcpy(address.sun_path, path, strlen(path) + 1);
-    return client_probe((const struct sockaddr *)&address, sizeof(address), PROBE_MS);
+    return fd < 0 ? errno : 0;
 }
 
 static const char *probe_tcp(struct arena *a, const char *host_port)
@@ -307,19 +294,17 @@ static int connect_to(struct transport *t, const struct client_options *o, struc
         rc = client_url(&t->arena, t->hosts.items[i], &t->urls[i], e);
     if (rc < 0)
         return rc;
-    const char *url = t->urls[0];
-
-    t->url = url;
-    if (strncmp(url, "ipc://", 6) == 0) {
-        rc = check_socket(url + 6, e);
+    t->url = t->urls[0];
+    if (strncmp(t->url, "ipc://", 6) == 0) {
+        rc = check_socket(t->url + 6, e);
     } else {
         t->identity_dir = arena_strdup(&t->arena, o->identity_dir);
-        rc = read_identity(t, e);
+        rc = load_identity(t, &t->tls, e);
         co.server_role = TLS_ROLE_MANAGER;
     }
     if (rc < 0)
         return rc;
-    co.url = url;
+    co.url = t->url;
     co.tls = t->tls;
     t->loop = loop_new(e);
     t->rpc = t->loop != NULL ? rpc_new(t->loop, e) : NULL;

@@ -66,12 +66,9 @@ static void *run(void *ctx)
 static void hub_free(struct exchange_hub *h)
 {
     inbox_free(h->inbox);
-    if (h->client != NULL)
-        rpc_client_free(h->client);
-    if (h->rpc != NULL)
-        rpc_free(h->rpc);
-    if (h->loop != NULL)
-        loop_free(h->loop);
+    rpc_client_free(h->client);
+    rpc_free(h->rpc);
+    loop_free(h->loop);
     free(h->name);
     free(h);
 }

@@ -14,6 +14,7 @@
 #include "common/os.h"
 #include "common/text.h"
 #include "ctl/client/log_sorter.h"
+#include "ctl/client/silence.h"
 
 enum {
     LOST_RETRIES = 3,
@@ -398,6 +399,8 @@ static int recover(struct log_reader *r, int rc)
         return lost && r->failures <= LOST_RETRIES ? 0 : rc;
     if (!client_is_outage(rc) || client_now_ms(r->o.client) >= r->failed_ms + CLIENT_OUTAGE_MS)
         return rc;
+    if (client_now_ms(r->o.client) >= r->failed_ms + SILENCE_MS)
+        silence_break(SILENCE_MANAGERS, "");
     free(TAKE_PTR(r->id));
     if (r->past != NULL && !r->in_pieces) { /* nothing was shown, and a tail may have moved on */
         log_sorter_free(r->past);

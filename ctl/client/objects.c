@@ -71,7 +71,6 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
 {
     Skep__ObjectGetRequest body = SKEP__OBJECT_GET_REQUEST__INIT;
     ProtobufCMessage *m = NULL;
-    int rc;
 
     body.kind = kind;
     body.ref = arena_strdup(c->arena, ref);
@@ -79,7 +78,7 @@ int object_get(struct context *c, Skep__Kind kind, const char *ref, Skep__Object
     body.at_least = c->at_least;
     note_read(c, kind);
     c->kinds_read |= kind_row(kind)->get_reads;
-    rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
+    int rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
     if (rc == -ERR_NOT_FOUND)
         role_note_miss(c->client, kind, ref);
     if (rc < 0)
@@ -174,11 +173,10 @@ int changes_get(struct context *c, const Skep__Changes **ret, struct err *e)
 {
     Skep__ObjectGetRequest body = SKEP__OBJECT_GET_REQUEST__INIT;
     ProtobufCMessage *m = NULL;
-    int rc;
 
     body.kind = SKEP__KIND__KIND_CLUSTER;
     body.changes = true;
-    rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
+    int rc = context_send(c, METHOD(OBJECT_GET), &body.base, &m, e);
     if (rc < 0)
         return rc;
     *ret = ((const Skep__ObjectGetResponse *)m)->changes;
@@ -221,11 +219,7 @@ int cluster_get(struct context *c, Skep__Cluster **ret, struct err *e)
 
 const char *id_short(struct arena *a, const char *id)
 {
-    char *copy = arena_strdup(a, id);
-
-    if (strlen(copy) > 12)
-        copy[12] = '\0';
-    return copy;
+    return arena_printf(a, "%.12s", id);
 }
 
 const char *text_title(struct arena *a, const char *text)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 enum { SILENCE_MS = 15 * 1000, SILENCE_TEXT_BYTES = 400 };
+#define SILENCE_MANAGERS "the managers, which do not answer"
 
 extern struct silence {
     FILE *_Atomic terminal;  /* standard error; NULL: no terminal, or a container has it */

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <termios.h>
@@ -180,9 +181,7 @@ int session_converse(struct session *s, struct err *e)
         s->over = 1;
         return err_errno(e, errno, "start the session");
     }
-    FILE *terminal = silence.terminal;
-
-    silence.terminal = NULL;
+    FILE *terminal = atomic_exchange(&silence.terminal, NULL);
     bool raw = s->tty && s->interactive && make_raw(&before);
 
     (void)signal(SIGWINCH, on_size_changed);

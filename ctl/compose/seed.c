@@ -363,7 +363,6 @@ static void start_again(const struct seeding *s, const struct objects *stopped, 
             (void)fprintf(c->err, "Warning: %s stays stopped until 'ctl compose start': %s\n",
                           service_name(user), e.message);
     }
-    (void)fflush(c->out);
     release_signals();
 }
 
@@ -412,7 +411,6 @@ static int fill(const struct storage *st, const struct stored *it, const char *n
     (void)fprintf(c->out, "%s %s to a volume on %s\n", it->tie != NULL ? "Copying" : "Sending",
                   it->tie != NULL ? host_path_of(st, it) : it->key,
                   objects_node_name(st->nodes, node_id));
-    (void)fflush(c->out);
     m.name = it->volume;
     m.node_id = (char *)node_id;
     m.replace = it->there != NULL;

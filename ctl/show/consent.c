@@ -18,7 +18,6 @@ int consent_ask(struct ctl *c, char *const *harms, size_t count, struct err *e)
 
     if (count == 0)
         return 0;
-    (void)fflush(c->out);
     for (size_t i = 0; i < count; i++)
         (void)fprintf(c->err, "%s\n", terminal_line(&c->arena, harms[i]));
     if (c->consent.given && c->consent.ask == NULL) /* by --yes */

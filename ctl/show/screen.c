@@ -65,7 +65,6 @@ static void put(struct screen *s, const struct progress_line *l)
         return;
     if (at < s->count && strcmp(s->lines[at].text, l->text) == 0 && s->lines[at].step == l->step)
         return;
-    (void)fflush(s->out);
     /* The display begins anew below other output, which it would overwrite. */
     size_t covered = s->terminal != NULL && silence.displayed != silence.writes ? s->count : 0;
 
@@ -76,7 +75,6 @@ static void put(struct screen *s, const struct progress_line *l)
     s->lines[at] = *l;
     if (s->terminal != NULL || l->text[0] != '\0')
         screen_print(s, l);
-    (void)fflush(s->out);
     if (s->terminal != NULL && at < s->count && s->count - at > 1) {
         (void)fprintf(s->terminal, "\x1b[%zuB", s->count - at - 1);
         (void)fflush(s->terminal);

@@ -77,7 +77,7 @@ static void end_silence(struct quiet *q, const struct watch *w, uint64_t now_ms)
     else if (q->since_ms == UINT64_MAX || q->writes != silence.writes)
         *q = (struct quiet){ now_ms, silence.writes };
     else if (now_ms - q->since_ms >= SILENCE_MS)
-        silence_break(w->outage != 0 ? "the managers, which do not answer" : w->awaited, "");
+        silence_break(w->outage != 0 ? SILENCE_MANAGERS : w->awaited, "");
 }
 
 int watch_run(const struct context *c, struct watch *w, struct err *e, const char *awaited, ...)

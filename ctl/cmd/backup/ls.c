@@ -151,7 +151,6 @@ static void print_footnotes(struct ctl *c, const Skep__BackupListResponse *list,
 {
     if (flags_bool(c->flags, "quiet") || flags_given(c->flags, "format"))
         return;
-    (void)fflush(c->out);
     backup_print_gaps(&c->arena, c->err, list->gaps, list->n_gaps, "Not backed up:");
     for (size_t i = 0; i < list->n_snapshots; i++) {
         const Skep__BackupSnapshot *s = list->snapshots[i];

@@ -50,7 +50,6 @@ static bool warn_of_lone_copies(struct ctl *c, const struct what_if *v)
 {
     const struct strings lone = removal_lone_copies(&c->arena, v);
 
-    (void)fflush(c->out);
     for (size_t i = 0; i < lone.count; i++)
         (void)fprintf(c->err, "Warning: %s\n", lone.items[i]);
     return lone.count > 0;

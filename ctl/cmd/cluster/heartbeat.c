@@ -17,7 +17,6 @@ static void *beat(void *ctx)
             h->has_asked = true;
         } else if (seconds % SILENCE_SECONDS == 0) {
             (void)fprintf(h->out, "  %d:%02d %s\n", seconds / 60, seconds % 60, h->step);
-            (void)fflush(h->out);
         }
     }
     return NULL;

@@ -127,7 +127,6 @@ int lookup_open(struct lookup *l, struct err *e)
     if (rc < 0)
         return rc;
     (void)fprintf(l->c->out, "Find the cluster's hosts\n");
-    (void)fflush(l->c->out);
     askpass_start(l->c);
     return lookup_visit(l, e);
 }
@@ -280,7 +279,6 @@ int lookup_visit(struct lookup *l, struct err *e)
         if (rc == 0 && h->answer == ROSTER_NO_LOGIN)
             (void)fprintf(l->c->out, "  No login at %s%s%s\n", h->url,
                           h->jump != NULL ? " through " : "", h->jump != NULL ? h->jump : "");
-        (void)fflush(l->c->out);
     }
     return rc;
 }

@@ -154,7 +154,6 @@ static int include_nodes(struct provision *p, struct err *e)
             missing = n->name;
         }
     }
-    (void)fflush(p->lookup.c->out);
     if (missing != NULL)
         warn_of_majority(p, missing);
     return 0;

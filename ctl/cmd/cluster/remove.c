@@ -262,7 +262,6 @@ static void conclude(const struct remover *m)
     if (m->leaves_data)
         (void)fprintf(m->c->out, "Its data has not moved. 'ctl status' shows the services that "
                                  "wait for it, and how to bring it back.\n");
-    (void)fflush(m->c->out);
 }
 
 /* Returns the exit status. */

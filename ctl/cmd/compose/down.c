@@ -219,7 +219,6 @@ static int compose_down(struct ctl *c)
         return ctl_error(c, rc, &e);
     int status = flags_bool(c->flags, "volumes") ? compose_remove_volumes(c, &d, false) : 0;
 
-    (void)fflush(c->out);
     if (flags_bool(c->flags, "volumes") && d.selected.count == d.all.count &&
         !client_is_dry(c->client))
         mirror_notes_of_stack(ctl_context(c), d.name, c->err);

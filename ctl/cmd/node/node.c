@@ -64,7 +64,6 @@ static void warn_of_clones(struct ctl *c, const Skep__Node *n)
 
     if (clones[0] == '\0')
         return;
-    (void)fflush(c->out);
     (void)fprintf(c->err,
                   "\nWARNING: Node %s is the machine at %s. A clone at %s is refused.\n"
                   "Run 'ctl swarm leave --force' on the clone, or choose the machine with "
@@ -76,7 +75,6 @@ static void warn_of_verdict(struct ctl *c, const Skep__Node *n)
 {
     if (!node_unfit_for_visitors(n))
         return;
-    (void)fflush(c->out);
     (void)fprintf(c->err, "\nWARNING: Node %s is unfit for %s. %s\n", node_name(n),
                   node_unfit_for_tasks(n) ? "tasks" : "visitors",
                   n->fitness->recovering ? "Its fault has ended, and it returns by itself."
@@ -415,7 +413,6 @@ static int node_rm(struct ctl *c)
     bool removed = false;
     int status = ctl_each(c, remove_one, &removed);
 
-    (void)fflush(c->out);
     if (removed)
         mirror_notes_of_nodes(ctl_context(c), c->err);
     return status;

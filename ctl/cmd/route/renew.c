@@ -73,11 +73,6 @@ static void request_all(struct renewal *r)
     r->names.count = kept;
 }
 
-static const char *time_text(struct arena *a, int64_t ns)
-{
-    return text_format_time(arena_alloc(a, TEXT_TIME_MAX), ns - ns % TEXT_NS_PER_S);
-}
-
 static void report_fault(struct renewal *r, struct arena *a, const Skep__RouteStatus *route)
 {
     const char *error = terminal_line(a, route->error);
@@ -88,7 +83,7 @@ static void report_fault(struct renewal *r, struct arena *a, const Skep__RouteSt
     }
     r->status = ctl_fail(
         r->c, "%s has no new certificate yet: %s. The leader tries again %s", route->name, error,
-        route->attempt_at != 0 ? arena_printf(a, "at %s", time_text(a, route->attempt_at))
+        route->attempt_at != 0 ? arena_printf(a, "at %s", time_or_never(a, route->attempt_at))
                                : "by itself");
 }
 
@@ -108,7 +103,7 @@ static bool has_ended(struct renewal *r, struct arena *a, const Skep__RouteListR
         report_fault(r, a, route);
     else if (!route->renewing && route->state == STATE(READY))
         (void)fprintf(r->c->out, "%s is served with a new key and certificate, valid until %s\n",
-                      name, time_text(a, route->expires_at));
+                      name, time_or_never(a, route->expires_at));
     else
         return false;
     return true;

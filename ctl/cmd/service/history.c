@@ -37,7 +37,6 @@ static const struct listing listing = {
  * notes go to standard error, because scripts read the table. */
 static void explain_pauses(struct ctl *c, const json_t *rows)
 {
-    (void)fflush(c->out);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
 

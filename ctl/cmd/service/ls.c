@@ -129,7 +129,6 @@ static void print_notes(struct ctl *c, const struct objects *list)
 {
     size_t count = 0;
 
-    (void)fflush(c->out);
     for (size_t i = 0; i < list->count; i++) {
         const Skep__Service *s = list->items[i]->service;
         const char *note = note_of(s, find_status(list, s->id));

@@ -28,7 +28,6 @@ static void say(const struct follower *f, const char *text)
     if (flags_bool(f->c->flags, "quiet"))
         return;
     (void)fprintf(f->c->out, "%s: %s\n", service_name(f->service), text);
-    (void)fflush(f->c->out);
 }
 
 static const char *reason_text(Skep__RebalanceMove__Reason reason)

@@ -120,7 +120,6 @@ static int run_now(struct ctl *c, struct started *s)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "%s.%" PRIu64 "\n", service_name(service), run->number);
-    (void)fflush(c->out);
     return flags_bool(c->flags, "detach") ? 0 : wait_for_result(c, s);
 }
 

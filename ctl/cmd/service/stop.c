@@ -36,7 +36,6 @@ static int service_stop(struct ctl *c)
 
     if (change.services.count == 0 || flags_bool(c->flags, "detach"))
         return status;
-    (void)fflush(c->out);
     const struct stop_limits limits = {
         .kill_ms = UINT64_MAX,
         .give_up_ms = timeout_ns > 0 ? (uint64_t)(timeout_ns / TEXT_NS_PER_MS) : UINT64_MAX,

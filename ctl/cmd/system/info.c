@@ -191,7 +191,6 @@ static void warn_of_fresh(struct ctl *c, const Skep__InfoResponse *info)
 
     if (info->n_fresh_services == 0 || info->feature_level < LEVEL_4)
         return;
-    (void)fflush(c->out);
     (void)fprintf(c->err,
                   "\nWARNING: These services start on an empty volume if their node fails: %s",
                   strings_join(&c->arena, &names, ", "));
@@ -207,7 +206,6 @@ static void warn_of_frozen(struct ctl *c)
     const Skep__ProblemListResponse *list = NULL;
     struct err e = { 0 };
 
-    (void)fflush(c->out);
     if (problems_get(ctl_context(c), &list, &e) == 0 && list->frozen)
         (void)fprintf(c->err, "\nWARNING: " PROBLEMS_FROZEN_TEXT "\n'ctl status' says why.\n");
 }
@@ -231,7 +229,6 @@ static int system_info(struct ctl *c)
     if (info->is_manager && info->quorum)
         warn_of_frozen(c);
     if (info->is_manager && !info->quorum && info->state != SKEP__INFO_RESPONSE__STATE__INACTIVE) {
-        (void)fflush(c->out);
         (void)fprintf(c->err, "\nWARNING: The swarm does not have a leader.\n%s",
                       client_explain(&c->arena, info));
     }
@@ -268,7 +265,6 @@ static int system_version(struct ctl *c)
     }
     if (!formatted)
         (void)fprintf(c->out, "Client: Skep\n Version:           %s\n", SKEP_VERSION);
-    (void)fflush(c->out);
     if (ctl_client(c) != NULL) {
         rc = manager_info(ctl_context(c), &info, &e);
         if (rc < 0)

@@ -15,6 +15,7 @@
 #define TWO_PASSED WATCHED "project.release.cleared[0]=a project.release.cleared[1]=b"
 #define ON_TRIAL "update_status.state=UPDATING update_status.awaits_verdict=true"
 #define CONVERGED "spec.replicated.replicas=1"
+#define MONITORED CONVERGED " spec.update.monitor=30s"
 
 enum { TIMEOUT_MS = 20 * 1000 }; /* as in the command below */
 
@@ -28,6 +29,8 @@ static const struct {
     { TWO_PASSED, "", 2, "did not converge" },
     { WATCHED, CONVERGED, 0, "no verdict within --wait-timeout" },
     { TWO_PASSED, CONVERGED, 2, "no verdict within --wait-timeout" },
+    { WATCHED, MONITORED, 0, "not yet for the monitor period" },
+    { TWO_PASSED, MONITORED, 2, "no verdict within --wait-timeout" },
 };
 
 /* The service and the release stay as they are, so the command ends at its limit. */
@@ -54,8 +57,8 @@ TEST_LOOP(each_trial_adds_to_the_limit, 0, ARRAY_LEN(cases))
     ck_assert_msg(r.status == 4 && strstr(r.err, cases[_i].error) != NULL, "%s%s", r.out, r.err);
     ck_assert_uint_ge(k.now_ms, TIMEOUT_MS + cases[_i].trials * RELEASE_TRIAL_MS);
     ck_assert_uint_lt(k.now_ms, TIMEOUT_MS + (cases[_i].trials + 1) * RELEASE_TRIAL_MS);
-    /* The longer limit does not prolong the monitor period, which is over by now. */
-    ck_assert_ptr_null(strstr(r.out, "Waiting 6 seconds"));
+    /* The longer limit does not prolong the monitor period. */
+    ck_assert_ptr_null(strstr(r.out, "Waiting 31 seconds"));
     result_free(&r);
     fake_deinit(&k);
 }

@@ -134,6 +134,14 @@ TEST_LOOP(a_slow_manager_is_named_unless_the_query_is_meant_to_block, 0, 2)
     client_close(c);
 }
 
+TEST(a_long_election_is_named)
+{
+    k.terminal = true;
+    k.leaderless = 1000;
+    RUN("service", "ls");
+    ck_assert_msg(strncmp(result.err, MANAGERS, strlen(MANAGERS)) == 0, "%s", result.err);
+}
+
 /* ---- engines ---- */
 
 static void send_headers(int fd)
