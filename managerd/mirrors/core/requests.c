@@ -130,35 +130,11 @@ int64_t mirror_complete_until(const Skep__MirrorSide *side)
     return side->went_back != NULL ? side->went_back->written_at : side->since;
 }
 
-/* A side keeps its former node while its host has joined again without the disk. */
-static const Skep__Node *present_node(const struct control_env *env, const Skep__MirrorSide *side)
-{
-    const struct store *s = env->core->store;
-    const Skep__VolumeHost *host = host_of_side(env->arena, side);
-
-    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
-        if (node_is_ready(node) && volume_host_is_back(s, host, node, true))
-            return node;
-    }
-    return node_of(s, side);
-}
-
-static const char *way_back(const struct control_env *env, const Skep__MirrorSide *side, bool named)
-{
-    const Skep__Node *node = present_node(env, side);
-    const char *verb = node == NULL ? "rejoin" : node_is_ready(node) ? "repair" : "start";
-
-    if (!named)
-        return arena_printf(env->arena, "%s the other host", verb);
-    return arena_printf(env->arena, "%s %s %s", verb, same(verb, "start") ? "node" : "host",
-                        side->hostname);
-}
-
 static int ask_for_consent(const struct control_env *env, const Skep__Volume *v,
                            const Skep__MirrorSide *chosen, const Skep__MirrorSide *other,
                            struct err *e)
 {
-    enum { VOLUME_CHARS_MAX = 40 };
+    enum { VOLUME_CHARS_MAX = 36 };
     char time[TEXT_TIME_MAX];
     const char *loss = "may lack writes since the backup";
 
@@ -167,21 +143,22 @@ static int ask_for_consent(const struct control_env *env, const Skep__Volume *v,
     else if (lacks_writes(chosen))
         loss = arena_printf(env->arena, "lacks the writes since %.19sZ",
                             text_format_time(time, mirror_complete_until(chosen)));
-    const char *text = arena_printf(
-        env->arena,
-        "the copy on %s %s; %s, or switch it off and run 'ctl volume failover %s --from %s' to "
-        "lose them for good, in all volumes of the mirror",
-        chosen->hostname, loss, way_back(env, other, true), volume_name(v), chosen->hostname);
+    const char *text =
+        arena_printf(env->arena,
+                     "the copy on %s %s; recover host %s, or switch it off and run 'ctl volume "
+                     "failover %s --from %s' to "
+                     "lose them for good, in all volumes of the mirror",
+                     chosen->hostname, loss, other->hostname, volume_name(v), chosen->hostname);
 
     if (strlen(text) < sizeof(e->message))
         return err_set(e, ERR_PRECONDITION, "%s", text);
     /* Long names must not cut the way back, the command or the warning. */
-    return err_set(
-        e, ERR_PRECONDITION,
-        "the copy %s; %s, or switch it off and run 'ctl volume failover %.40s --from %s' "
-        "to lose them for good, in all its volumes",
-        loss, way_back(env, other, false),
-        strlen(volume_name(v)) <= VOLUME_CHARS_MAX ? volume_name(v) : v->id, chosen->node_id);
+    return err_set(e, ERR_PRECONDITION,
+                   "the copy %s; recover the other host, or switch it off and run 'ctl volume "
+                   "failover %.36s --from %s' "
+                   "to lose them for good, in all its volumes",
+                   loss, strlen(volume_name(v)) <= VOLUME_CHARS_MAX ? volume_name(v) : v->id,
+                   chosen->node_id);
 }
 
 static int go_on_with(const struct control_env *env, const Skep__Mirror *m,
@@ -255,18 +232,6 @@ static bool has_no_copy(const struct store *s, const Skep__MirrorSide *side)
     return node_of(s, side) == NULL || !side->whole;
 }
 
-/* A manager cannot be removed, and the last one cannot be demoted. */
-static const char *steps_before_removal(const struct store *s, const Skep__Node *node)
-{
-    if (node->spec->desired_role != SKEP__NODE_ROLE__ROLE_MANAGER)
-        return "";
-    EACH_OBJECT (Skep__Node, other, s, SKEP__KIND__KIND_NODE) {
-        if (other != node && other->spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER)
-            return "demote it, ";
-    }
-    return "promote another node, demote this one, ";
-}
-
 /* A disk may only be unmounted, so the mirror counts as lost only when the nodes of its current
  * sides have been removed. Other copies and backups can be used from then on. */
 static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, struct err *e)
@@ -289,14 +254,14 @@ static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, str
     return err_set(e, ERR_PRECONDITION,
                    "no host that is ready has a whole copy; %s, or if the data is gone for good, "
                    "%srun 'ctl node rm --force %s', rejoin it and see 'ctl status'",
-                   remedy, steps_before_removal(s, node), name);
+                   remedy,
+                   node->spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER ? "demote it, " : "",
+                   name);
 }
 
 /* The host that can have all writes is named first, because every other step loses some. */
-static int refuse_without_host(const struct control_env *env, const Skep__Volume *v,
-                               const Skep__Mirror *m, struct err *e)
+static int refuse_without_host(const struct store *s, const Skep__Mirror *m, struct err *e)
 {
-    const struct store *s = env->core->store;
     const Skep__MirrorSide *active = mirror_active_side(m), *standby = second_of(s, m, "");
     bool given_up = node_of(s, active) == NULL && !active->whole;
     bool prefer_standby =
@@ -305,20 +270,16 @@ static int refuse_without_host(const struct control_env *env, const Skep__Volume
     const Skep__MirrorSide *best = prefer_standby ? standby : active;
     const Skep__MirrorSide *other = prefer_standby ? active : standby;
     bool has_older = !has_no_copy(s, other) && lacks_writes(other);
-    const char *steps = way_back(env, best, true);
 
-    if (has_older)
-        steps = arena_printf(env->arena, "%s%s or %s", steps, lacks_writes(best) ? "" : ",",
-                             way_back(env, other, true));
-    steps = arena_printf(env->arena, "%s%s, or restore a backup", steps,
-                         has_older || lacks_writes(best) ? " for a copy that lacks writes" : "");
-    const char *text =
-        arena_printf(env->arena, "no host that is ready has a whole copy of volume %s; %s",
-                     volume_name(v), steps);
-
-    if (strlen(text) < sizeof(e->message))
-        return err_set(e, ERR_PRECONDITION, "%s", text);
-    return err_set(e, ERR_PRECONDITION, "no ready host has a whole copy; %s", steps);
+    return err_set(
+        e, ERR_PRECONDITION,
+        "no host that is ready has a whole copy; recover host %s%s%s%s, or restore a backup",
+        best->hostname,
+        !has_older           ? ""
+        : lacks_writes(best) ? " or "
+                             : ", or ",
+        has_older ? other->hostname : "",
+        has_older || lacks_writes(best) ? " for a copy that lacks writes" : "");
 }
 
 int mirror_request_failover(const struct control_env *env, const Skep__Volume *v,
@@ -351,7 +312,7 @@ int mirror_request_failover(const struct control_env *env, const Skep__Volume *v
                            ? ""
                            : ", and --force does not wait for that node");
     if (!is_usable(s, chosen))
-        return refuse_without_host(env, v, m, e);
+        return refuse_without_host(s, m, e);
     if ((doubt || lacks_writes(chosen)) && !is_named(chosen, req->from))
         return ask_for_consent(env, v, chosen, other, e);
     return go_on_with(env, m, chosen, tx);

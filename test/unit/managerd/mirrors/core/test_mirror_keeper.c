@@ -371,7 +371,7 @@ TEST_LOOP(only_an_operator_takes_a_stale_copy, 0, 2)
         run_ms(3000);
         contains(volume_advice(&arena, w->store, data(), 0),
                  "run 'ctl volume failover data@n0' for");
-        refused(fail_over_as("data@n0", ""), "rejoin host n0, or switch it off");
+        refused(fail_over_as("data@n0", ""), "recover host n0, or switch it off");
         contains(w->e.message, "--from n1' to lose them for good, in all volumes");
         power(1, false);
         contains(volume_advice(&arena, w->store, data(), 0), "start node n1 for the mirror's copy");
@@ -395,7 +395,7 @@ TEST(long_hostnames_cut_neither_the_warning_nor_the_command)
     node->description->hostname = (char *)"ip-172-31-10-100.eu-central-1.compute.internal";
     put(&node->base);
     run_ms(3000);
-    refused(fail_over(""), "start the other host, or switch it off");
+    refused(fail_over(""), "recover the other host, or switch it off");
     contains(w->e.message, "'ctl volume failover data --from n1'");
     ck_assert_int_eq(fail_over("n1"), 0);
 }

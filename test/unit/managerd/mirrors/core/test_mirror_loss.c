@@ -96,7 +96,7 @@ TEST(the_status_asks_for_the_absent_host_if_the_other_has_lost_its_copy)
     power(1, true);
     run_ms(30000);
     contains(status_text(&arena, w->store, w->wall_ns), "Only n0 has all its writes");
-    refused(fail_over(""), "start node n0");
+    refused(fail_over(""), "recover host n0");
 }
 
 static const struct {
@@ -140,18 +140,18 @@ TEST_LOOP(a_failover_asks_for_the_host_that_has_a_copy, 0, 2)
     spec_set_all(&m->base, &arena,
                  "sides[0].whole=false sides[1].state=CURRENT sides[1].went_back.count=1");
     put(&m->base);
-    refused(fail_over(""), _i == 0 ? "; repair host n0, or start node n1 for a copy that lacks"
-                                   : "; start node n1 for a copy that lacks");
+    refused(fail_over(""), _i == 0 ? "; recover host n0, or n1 for a copy that lacks"
+                                   : "; recover host n1 for a copy that lacks");
 }
 
 static const struct {
     const char *mirror, *advice;
     bool removed;
 } absent[] = {
-    { "sides[0].went_back.count=1", "; start node n1, or start node n0 for a copy that", false },
-    { "sides[1].state=STALE", "; start node n0, or start node n1 for a copy that", false },
-    { "sides[1].went_back.count=1", "; rejoin host n0, or start node n1 for a copy that", true },
-    { "sides[0].went_back.count=1 sides[1].state=STALE", "n0 or start node n1 for a copy", false },
+    { "sides[0].went_back.count=1", "; recover host n1, or n0 for a copy that", false },
+    { "sides[1].state=STALE", "; recover host n0, or n1 for a copy that", false },
+    { "sides[1].went_back.count=1", "; recover host n0, or n1 for a copy that", true },
+    { "sides[0].went_back.count=1 sides[1].state=STALE", "n0 or n1 for a copy", false },
 };
 
 TEST_LOOP(a_failover_asks_first_for_the_host_with_all_writes, 0, (int)ARRAY_LEN(absent))
@@ -187,7 +187,7 @@ TEST(a_host_that_has_joined_again_is_asked_for_its_disk)
     world_node_remove(w, "n0");
     drbd_lose_disks(d, 0);
     join_again(0);
-    refused(fail_over(""), "; repair host n0, or switch it off");
+    refused(fail_over(""), "; recover host n0, or switch it off");
     contains(status_text(&arena, w->store, w->wall_ns), "No host with all its writes is left");
 }
 
@@ -211,7 +211,7 @@ TEST_LOOP(no_name_cuts_the_advice_of_a_failover, 0, 2)
         for (int name = 1; name <= 255; name += name < 80 ? 1 : 175) {
             v->spec->annotations->name = arena_printf(&arena, "%0*d", name, 2);
             put(&v->base);
-            refused(fail_over_as(v->id, ""), "; start ");
+            refused(fail_over_as(v->id, ""), "; recover ");
             ck_assert_msg(strstr(w->e.message, "for good, in all its volumes") != NULL ||
                               strstr(w->e.message, "for good, in all volumes of the mirror") !=
                                   NULL ||
@@ -273,10 +273,8 @@ static void check_advice(void)
         if (strstr(status, "gives up the later writes") != NULL)
             ck_assert_msg(node == NULL || side->went_back != NULL || !mirror_side_is_current(side),
                           "%s", status);
-        if (names(answer, "repair host ", nodes[i], ""))
-            ck_assert_msg(node_is_ready(node) && !side->whole, "%s: %s", status, answer);
-        if (names(answer, "start node ", nodes[i], ""))
-            ck_assert_msg(node != NULL && !node_is_ready(node), "%s: %s", status, answer);
+        if (names(answer, "recover host ", nodes[i], ""))
+            ck_assert_msg(!node_is_ready(node) || !side->whole, "%s: %s", status, answer);
     }
 }
 
@@ -347,9 +345,6 @@ TEST(a_manager_is_to_become_a_worker_before_its_removal)
 {
     lose_both_copies();
     promote("n0");
-    refused(fail_over(""), "promote another node, demote this one, run 'ctl node rm --force n0', "
-                           "rejoin it and see 'ctl status'");
-    promote("n2");
     refused(fail_over(""), "good, demote it, run 'ctl node rm --force n0'");
 }
 
