@@ -207,7 +207,7 @@ static void release(struct disks *d, char *ref)
     (void)world_change(d->world, control_volume_release, &request.base);
 }
 
-static int fail_over(struct disks *d, char *ref, char *from)
+int accident_fail_over(struct disks *d, char *ref, char *from)
 {
     enum { FAILOVER_MS = 5000 };
     Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
@@ -252,7 +252,7 @@ static int run_advice(struct disks *d, const char *message)
     if (command == NULL)
         return 0;
     if (sscanf(command, "run 'ctl volume failover %63[^ '] --from %63[^']", ref, more) >= 1)
-        return fail_over(d, ref, more);
+        return accident_fail_over(d, ref, more);
     if (sscanf(command, "run 'ctl volume move %63s %63[n0-9]", ref, more) == 2)
         return disks_move(d, ref, disks_node(d, more));
     if (sscanf(command, "run 'ctl volume release %63[^']", ref) == 1)
@@ -260,8 +260,13 @@ static int run_advice(struct disks *d, const char *message)
     return 0;
 }
 
+void accident_follow_refusal(struct disks *d)
+{
+    (void)run_advice(d, d->world->e.message);
+}
+
 void accident_follow_advice(struct disks *d, const char *message)
 {
     if (run_advice(d, message) < 0)
-        (void)run_advice(d, d->world->e.message);
+        accident_follow_refusal(d);
 }

@@ -22,7 +22,11 @@ void accident_back_up_managers(struct disks *d);
 /* No host may have joined since the backup. */
 void accident_restore_managers(struct disks *d);
 
-/* Runs the first command that a waiting task's message recommends, or that its refusal does. */
+/* Fails a volume or a mirror over, and lets time pass for V6. from may be "". */
+int accident_fail_over(struct disks *d, char *ref, char *from);
+/* Runs the first command that the last refusal recommends. */
+void accident_follow_refusal(struct disks *d);
+/* The same for a waiting task's message, and then for a refusal of that command. */
 void accident_follow_advice(struct disks *d, const char *message);
 
 #endif

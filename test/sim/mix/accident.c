@@ -95,6 +95,7 @@ void mix_follow_advice(struct life *l)
 {
     struct store_iter it;
 
+    (void)mix_follow_remedy(l);
     for (const struct member *m = l->members; m < l->members + MIGRATE; m++) {
         const Skep__Task *t = life_tasks(l, m, &it);
 

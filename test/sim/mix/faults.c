@@ -123,6 +123,8 @@ void mix_disturb(struct life *l, unsigned steps)
             mix_plan_only(l, life_any_member(l));
         mix_note_meetings(l);
         world_run_ms(&l->world, life_roll(l, life_one_in(l, 2) ? 1000 : 7000));
+        if (l->follows_remedies && life_one_in(l, 3))
+            (void)mix_follow_remedy(l);
         arena_reset(&l->arena);
     }
 }

@@ -89,6 +89,7 @@ struct life {
     bool shares_files;     /* the volume of the service db is declared as plain files */
     bool is_joined;        /* see MIX_FIXED_SEEDS */
     bool has_accident, has_skew, checks_history;
+    bool follows_remedies;
     bool has_ring;   /* three services follow each other */
     bool is_gentle;  /* nothing happens that takes another spec or a promotion to repair */
     bool restored;   /* the store has gone back, so that only the rules for data apply */
@@ -205,7 +206,7 @@ static inline unsigned release_of(const Skep__ServiceSpec *spec)
     return (unsigned)strtoul(strchr(spec->task->container->image, ':') + 1, NULL, 10);
 }
 
-/* ---- what happens: stack.c, commands.c, faults.c, accident.c, calm.c ---- */
+/* ---- what happens: stack.c, commands.c, faults.c, accident.c, remedies.c, calm.c ---- */
 
 void mix_create_stack(struct life *l);
 Skep__ServiceSpec *mix_copy_spec(struct life *l, const struct member *m);
@@ -228,6 +229,8 @@ void mix_fail_on_bad_secrets(struct life *l);
 
 void mix_have_accidents(struct life *l);
 void mix_follow_advice(struct life *l);
+/* Sends one of the remedies that the problems have, if this seed follows them and there is one. */
+bool mix_follow_remedy(struct life *l);
 
 /* Ends the faults of a gentle seed, and waits for convergence without sending a spec. */
 void mix_recover(struct life *l);
@@ -243,6 +246,7 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
                           const Skep__Service *to);
 void mix_versions_task(struct life *l, struct member *m, const Skep__Task *from,
                        const Skep__Task *to);
+bool mix_version_has_failed(struct member *m, const Skep__ServiceSpec *spec);
 void mix_versions_secret(struct life *l, const struct store_event *ev);
 void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t);
 

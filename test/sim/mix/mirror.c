@@ -338,8 +338,9 @@ void mix_mirror_follow_advice(struct life *l)
         const struct id id = id_from_str(m->id);
 
         l->world.e.message[0] = '\0';
-        accident_follow_advice(
-            l->disks, arena_printf(&l->arena, "run 'ctl volume failover %s --from %s'", ref, from));
+        if (accident_fail_over(l->disks, arena_strdup(&l->arena, ref),
+                               arena_strdup(&l->arena, from)) < 0)
+            accident_follow_refusal(l->disks);
         give_up_host(l, id.s);
         return; /* time has passed */
     }

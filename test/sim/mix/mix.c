@@ -176,6 +176,7 @@ static void begin(struct life *l, uint64_t seed, enum focus focus)
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
     l->is_joined = seed > MIX_FIXED_SEEDS;
+    l->follows_remedies = l->is_joined ? seed % 13 < 5 : seed % 13 == 6;
     l->shares_files = l->is_joined && seed % 11 == 9;
     const struct features f =
         l->is_joined ? joined_features(l, focus) : fixed_features(l, seed, focus);
@@ -243,6 +244,11 @@ static struct mix_result run(uint64_t seed, enum focus focus, FILE *trace)
         mix_have_accidents(l);
     else
         mix_disturb(l, 8 + life_roll(l, 24));
+    for (int i = 0; l->follows_remedies && i < ROLES; i++) {
+        world_run_ms(&l->world, 15 * 1000); /* lets updates fail */
+        if (!mix_follow_remedy(l))
+            break;
+    }
     mix_floating_check(l, false);
     if (l->is_gentle)
         mix_recover(l);

@@ -309,6 +309,17 @@ static void draw_flaw(struct life *l, struct trial *t)
         t->flaw = life_pick(l, "crash-1|crash-15|crash-25|fail|reject");
 }
 
+/* X3. An operator's rollback may run a migration again, so G3 does not apply. */
+static void follow_remedies(struct life *l, const struct trial *t)
+{
+    l->releases.in_trials = false;
+    for (int i = 0; i < ROLES && mix_follow_remedy(l); i++)
+        mix_settle(l);
+    l->releases.in_trials = true;
+    if (release_of(life_service(l, t->culprit)->spec) != t->before[t->culprit->role])
+        life_break(l, "X3: no remedy brings the former version of %s back", t->culprit->name);
+}
+
 /* The web cannot be rolled back from here on, so the former replicas must outlast a bad release. */
 static void try_with_uploads(struct life *l)
 {
@@ -323,6 +334,8 @@ static void try_with_uploads(struct life *l)
     mix_settle(l);
     if (!t.host_failed && mix_share_served(l, t.culprit) < 1)
         life_break(l, "G6: the update of the web is paused, and its bad replicas get requests");
+    if (l->follows_remedies && !t.host_failed)
+        follow_remedies(l, &t);
     (void)try_release(l, &(struct trial){ 0 }, true);
 }
 

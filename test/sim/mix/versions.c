@@ -26,6 +26,11 @@ static struct version *version_of(struct member *m, const Skep__ServiceSpec *spe
     return v;
 }
 
+bool mix_version_has_failed(struct member *m, const Skep__ServiceSpec *spec)
+{
+    return version_of(m, spec)->failed;
+}
+
 static bool has_proven(const struct member *m, unsigned release)
 {
     for (const struct version *v = m->versions; v < m->versions + m->version_count; v++) {
