@@ -4,7 +4,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/model/commit.h"
 #include "common/model/compose_rules.h"
 #include "common/model/host_check.h"
 #include "common/model/release.h"
@@ -173,10 +172,6 @@ static void tell_of_change(struct scan *s, Skep__Problem *p, const Skep__Service
         return;
     explain(s, p,
             arena_printf(s->arena, "The failures began soon after revision %" PRIu64, e->number));
-    if (e->author[0] != '\0')
-        scan_detail(s, p, "That was made by %.64s%s%s", e->author,
-                    e->commit[0] != '\0' ? ", from commit " : "",
-                    commit_short(s->arena, e->commit));
     scan_refer(s, p, "ctl %s history %s", stack != NULL ? "stack" : "service",
                stack != NULL ? stack : s->name);
 }
