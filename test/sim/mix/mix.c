@@ -176,7 +176,9 @@ static void begin(struct life *l, uint64_t seed, enum focus focus)
     w->flight_ticks_max = life_one_in(l, 2) ? 0 : 1 + life_roll(l, 3);
     l->files.enabled = true;
     l->is_joined = seed > MIX_FIXED_SEEDS;
-    l->follows_remedies = l->is_joined ? seed % 13 < 5 : seed % 13 == 6;
+    /* The search draws seeds far above those of the gates. */
+    l->follows_remedies =
+        l->is_joined ? seed > 10 * MIX_FIXED_SEEDS && seed % 13 < 5 : seed % 13 == 6;
     l->shares_files = l->is_joined && seed % 11 == 9;
     const struct features f =
         l->is_joined ? joined_features(l, focus) : fixed_features(l, seed, focus);
