@@ -231,8 +231,6 @@ static void run_sender(struct calls *calls, const Skep__Receiver *r, struct send
     }
 }
 
-static void on_tick(void *ctx, uint64_t now_ms);
-
 static void on_stored(void *ctx, int rc, const struct err *e)
 {
     struct calls *calls = ctx;

@@ -137,13 +137,12 @@ const char *revisions_stack_name(const Skep__ServiceSpec *spec)
     return name;
 }
 
-bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b, bool restarts)
+bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 {
     Skep__ServiceSpec spec = *b;
     Skep__TaskSpec task = *b->task;
 
     task.force_update = a->task->force_update;
-    task.restart_count = (restarts ? a : b)->task->restart_count;
     spec.task = &task;
     return revisions_same_spec(a, &spec);
 }

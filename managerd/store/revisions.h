@@ -21,8 +21,8 @@ const char *revisions_stack_name(const Skep__ServiceSpec *spec);
 /* Tells whether two specs are one revision: they differ at most in their form, credentials and pull
  * policy. */
 bool revisions_same_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
-/* Also ignores forced updates, and with `restarts` those that keep a project's containers. */
-bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b, bool restarts);
+/* Also ignores forced updates. */
+bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 
 /* ---- for apply.c ---- */
 

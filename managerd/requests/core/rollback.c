@@ -301,7 +301,7 @@ static bool migration_stays(const struct stack_rollback *b, const Skep__Service 
 
     if (b->choice != NULL || now == NULL || protected_service(s, now->spec) == NULL ||
         !way_back_runs_once(s, now, m != NULL ? m->spec_version : 0) ||
-        (r != NULL && revisions_same_unforced(now->spec, r->spec, false)))
+        (r != NULL && revisions_same_unforced(now->spec, r->spec)))
         return false;
     for (size_t i = 0; r != NULL && i < then->n_members; i++) {
         const Skep__HistoryMember *o = then->members[i];
@@ -356,7 +356,7 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryEnt
         (holder == NULL || takes_part(b, holder, NULL)))
         rc = spec_of(&env, &keep, m, &part.spec, e);
     if (rc < 0 || part.spec == NULL || !takes_part(b, holder, part.spec) ||
-        (holder != NULL && revisions_same_unforced(holder->spec, part.spec, false)))
+        (holder != NULL && revisions_same_unforced(holder->spec, part.spec)))
         return rc;
     if (b->choice != NULL) {
         part.message = b->choice->message;

@@ -183,11 +183,9 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
     const struct clue clue = r->passed_on ? find_clue(&c) : clue_in(s, service);
     struct few behind = { 0 };
 
-    if (clue.object != NULL) {
+    if (clue.object != NULL)
         follow_clue(s, p, clue);
-        return;
-    }
-    if (!r->passed_on)
+    if (clue.object != NULL || !r->passed_on)
         return;
     explain(s, p, "The cause is not known");
     for (size_t i = 1; i < c.count; i++)

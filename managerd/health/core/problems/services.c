@@ -105,7 +105,7 @@ static Skep__Problem *report_unheard(struct scan *s, const struct verdict *v)
                                  scan_node_name(s, node_id)),
                     "Skep can neither check nor restart it there, so look on that host");
 
-    scan_refer(s, p, "systemctl status skep-agentd");
+    scan_refer(s, p, AGENT_COMMAND);
     p->started_at = v->cause.since_ns;
     p->cause = (char *)CAUSE_AGENT_SILENT;
     return p;

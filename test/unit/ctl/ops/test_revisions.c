@@ -387,12 +387,6 @@ TEST(a_commit_belongs_only_to_the_revision_that_it_made)
     }
 }
 
-TEST(a_restart_in_place_is_no_change_to_undo)
-{
-    ck_assert(revisions_same_unforced(spec_service(&arena, "web", ""),
-                                      spec_service(&arena, "web", "task.restart_count=1"), true));
-}
-
 TEST(the_words_for_a_change_quote_no_command)
 {
     const Skep__ServiceSpec *after = spec_service(
