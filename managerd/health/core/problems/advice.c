@@ -13,7 +13,7 @@
 enum { OFFER_COST_MAX = 4 * PROBLEMS_OPEN_MAX }; /* of one check */
 
 #define ROW(name, request, answer, flags, who, where, roles, limit, action, handler)               \
-    [SKEP__METHOD__METHOD_##name] = { SKEP__METHOD__METHOD_##name, request, CONTROL_OF_##handler },
+    { SKEP__METHOD__METHOD_##name, request, CONTROL_OF_##handler },
 static const struct control_method methods[] = { ALL_METHODS(ROW) };
 
 void scan_detail(struct scan *s, Skep__Problem *p, const char *format, ...)
@@ -68,17 +68,21 @@ static bool would_change(struct scan *s, control_change_fn *change, const Protob
     return changes;
 }
 
-bool scan_offer(struct scan *s, Skep__Problem *p, Skep__Method method,
-                const ProtobufCMessage *request, const char *command_format, ...)
+bool scan_offer(struct scan *s, Skep__Problem *p, const ProtobufCMessage *request,
+                const char *command_format, ...)
 {
+    const struct control_method *m = methods;
     char command[PROBLEM_TEXT_BYTES_MAX];
 
-    ASSERT(methods[method].change != NULL && methods[method].request == request->descriptor);
+    while (m->change == NULL || m->request != request->descriptor) {
+        m++;
+        ASSERT(m < methods + ARRAY_LEN(methods));
+    }
     if (p->remedy != NULL || s->offer_cost >= OFFER_COST_MAX ||
-        !would_change(s, methods[method].change, request))
+        !would_change(s, m->change, request))
         return false;
     p->remedy = MESSAGE_NEW(s->arena, remedy);
-    p->remedy->method = method;
+    p->remedy->method = m->method;
     p->remedy->body.data = arena_alloc(s->arena, protobuf_c_message_get_packed_size(request));
     p->remedy->body.len = protobuf_c_message_pack(request, p->remedy->body.data);
     SCAN_FORMAT(command, command_format);

@@ -93,8 +93,8 @@ static bool offer_newest_copy(struct scan *s, Skep__Problem *p, const Skep__Volu
     request.ref = (char *)volume_name(v);
     request.from = side->hostname;
     if (!mirror_is_meant(s->store, v, request.from) ||
-        !scan_offer(s, p, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &request.base,
-                    "ctl volume failover %s --from %s", request.ref, request.from))
+        !scan_offer(s, p, &request.base, "ctl volume failover %s --from %s", request.ref,
+                    request.from))
         return false;
     const char *price = arena_printf(
         s->arena, "The command takes the copy on %s, and gives up the later writes for good",
@@ -296,8 +296,7 @@ static void find_in_comparison(struct scan *s, const Skep__Mirror *m)
         const Skep__Volume *v = c == NULL ? volume_of(s, m) : NULL;
 
         request.ref = (char *)(v != NULL ? volume_name(v) : "");
-        (void)scan_offer(s, p, SKEP__METHOD__METHOD_VOLUME_VERIFY, &request.base,
-                         "ctl volume verify %s", request.ref);
+        (void)scan_offer(s, p, &request.base, "ctl volume verify %s", request.ref);
     }
     if (c != NULL && mirror_side_is_current(mirror_standby_side(m)) &&
         !comparison_favours_standby(m) && (error[0] != '\0' || s->now_ns - c->advanced_at > DAY_NS))

@@ -26,8 +26,7 @@ void offer_drain_or_end(struct scan *s, Skep__Problem *p, const Skep__Node *node
                                               : SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
     request.id = node->id;
     request.spec = &spec;
-    (void)scan_offer(s, p, SKEP__METHOD__METHOD_NODE_UPDATE, &request.base,
-                     "ctl node update --availability %s %s",
+    (void)scan_offer(s, p, &request.base, "ctl node update --availability %s %s",
                      node_is_drained(node) ? "active" : "drain", scan_node_name(s, node->id));
 }
 

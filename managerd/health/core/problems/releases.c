@@ -93,8 +93,7 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
     if (w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to)) {
         all.number = w.to->number;
         all.keep_replicas = w.scaled;
-        (void)scan_offer(s, p, SKEP__METHOD__METHOD_STACK_ROLLBACK, &all.base,
-                         "ctl stack rollback %s%s", options_of(s, w), all.stack);
+        (void)scan_offer(s, p, &all.base, "ctl stack rollback %s%s", options_of(s, w), all.stack);
     }
     one.id = service->id;
     one.rollback = true;
@@ -105,7 +104,6 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
         one.to_revision = w.to->number;
         one.keep_replicas = w.scaled;
     }
-    (void)scan_offer(s, p, SKEP__METHOD__METHOD_SERVICE_UPDATE, &one.base,
-                     "ctl service rollback %s%s", one.to_revision != 0 ? options_of(s, w) : "",
-                     s->name);
+    (void)scan_offer(s, p, &one.base, "ctl service rollback %s%s",
+                     one.to_revision != 0 ? options_of(s, w) : "", s->name);
 }

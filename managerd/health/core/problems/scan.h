@@ -63,10 +63,10 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
 void scan_detail(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
 /* Gives p a command that only shows more, or one for a host's shell, unless it has a command. */
 void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
-/* Makes the request p's remedy, unless it has one. The method's control function must accept it,
+/* Makes the request p's remedy, unless it has one. Its type's control function must accept it,
  * change something, and need no --yes. Viewers read it, so it must not hold a service's spec. */
-bool scan_offer(struct scan *s, Skep__Problem *p, Skep__Method method,
-                const ProtobufCMessage *request, const char *command_format, ...) PRINTF(5, 6);
+bool scan_offer(struct scan *s, Skep__Problem *p, const ProtobufCMessage *request,
+                const char *command_format, ...) PRINTF(4, 5);
 /* Adds a result of scan_report() to the subject's earlier problem with its code, if there is one.
  * The separator stands between their details. The first keeps its explanation and its command. */
 void scan_merge(struct scan *s, const char *separator, const Skep__Problem *p);

@@ -94,8 +94,7 @@ void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v)
 
     request.ref = arena_printf(s->arena, "%s@%s", volume_name(v), v->holder->hostname);
     if (c != NULL && c->taken_at >= v->backed_up_at &&
-        scan_offer(s, p, SKEP__METHOD__METHOD_VOLUME_FAILOVER, &request.base,
-                   "ctl volume failover %s", request.ref)) {
+        scan_offer(s, p, &request.base, "ctl volume failover %s", request.ref)) {
         p->detail = detail;
         p->explanation = arena_printf(s->arena,
                                       "%s If it does not come back, the command goes on with the "
