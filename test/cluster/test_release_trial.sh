@@ -12,7 +12,7 @@ services:
     image: busybox
     restart: always
     stop_signal: KILL
-    deploy: {replicas: 2}
+    deploy: {replicas: 2, update_config: {order: start-first}}
     volumes: ["uploads:/uploads"]
     x-skep: {https: "site.test:80"}
     command:

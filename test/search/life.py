@@ -46,6 +46,9 @@ class Life(Steps):
         self.script, self.app, self.lab, self.folder, self.log = script, app, lab, folder, log
         self.name = app['name']
         self.is_protected = 'protected' in script.traits
+        self.is_unshared = 'unshared' in script.traits and 'unshared_edits' in app
+        if self.is_unshared:
+            self.app = app | {'edits': app.get('edits', []) + app['unshared_edits']}
         self.server = f'{self.name}_{app["server"]}'
         self.failures, self.commands = [], []
         self.number, self.visitors = 0, None
@@ -293,7 +296,6 @@ class Life(Steps):
         settings = {'protect': True} if self.is_protected else {}
         self.main = Checkout.create(self.app, self.folder / self.name,
                                     settings | ({'mirror': '1G'} if self.lab.has_mirror else {}), self.lab.has_mirror)
-        self.is_unshared = 'unshared' in self.script.traits and self.main.unshare()
         self.scene = Scene(time.time(), set())
         self.remember_nothing()
         for site in (SITE, 'try.example.com'):

@@ -12,7 +12,7 @@ GOOD = ('', 'warm-up')
 KEYS = {'route': str, 'server': str, 'scales': str, 'database': str, 'volume': str, 'stores': list, 'defects': list,
         'release': str, 'built': bool, 'setting': str, 'seamless': bool, 'rolled_back': bool}
 OPTIONAL_KEYS = {'migrations': dict, 'websocket': str, 'install': str, 'base': str, 'edits': list, 'mirror_edits': list,
-                 'stored': str}
+                 'unshared_edits': list, 'stored': str}
 
 
 def read_app(path):
@@ -76,13 +76,6 @@ class Checkout:
         checkout.git('init', '-q')
         checkout.commit()
         return checkout
-
-    def unshare(self):
-        """Takes back the declarations of shared files, and tells whether there were any."""
-        if had := 'shared: true' in (self.folder / 'compose.yaml').read_text():
-            self.substitute('compose.yaml', 'shared: true', 'shared: false')
-            self.commit()
-        return had
 
     def git(self, *words):
         return run('git', '-C', self.folder, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', *words)
