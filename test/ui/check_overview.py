@@ -91,7 +91,7 @@ def check_incident(browser: Browser) -> None:
     expect(draw(browser, "overview", state, [".verdict", ".tile.ok", ".totals > :nth-child(3) .stat-value"]),
            [["".join(lines)], ["a.2"], ["2"]])
     for view in ("stack", "service"):
-        expect(draw(browser, view, state, [".problem > *", ".command", ".new .replica.ok", ".task-error"]),
+        expect(draw(browser, view, state, [".problem > *", ".command", ".new .replica.ok, .meter.ok", ".task-error"]),
                [lines, lines[2:], [], []])
     state["services"][0]["updateState"] = "rollback_paused"
     expect(draw(browser, "overview", state, [".tile.ok"]), [["a.1"]])

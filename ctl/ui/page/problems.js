@@ -39,7 +39,7 @@ export function problemsOf(...subjects) {
 
 /** A leader of 0.6.0 sends only Detail, which has the cause and the advice. @param {Problem} problem */
 export function causeOf({ Explanation, Command, Detail }) {
-  return sentence(Explanation || Command ? Explanation : Detail);
+  return sentence(Explanation || Command ? Explanation : Detail) || 'The cause is not known.';
 }
 
 /** What is wrong, the cause if it is known, and the leader's command. @param {Problem} problem @param {'p' | 'h2'} [heading] */

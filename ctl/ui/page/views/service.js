@@ -23,7 +23,7 @@ export function replicas(service) {
   const [count, word] = isJob(service) || finished > 0 ? [finished || service.completed, 'completed'] : [service.running, 'running'];
   const total = service.mode === 'replicated-job' ? service.replicas : isJob(service) ? service.wanted + count : service.wanted;
   return h('div', { class: 'replicas' }, h('span', { class: 'nowrap' }, h('b', null, number(count)), ` of ${number(total)} ${word}`),
-    meter(count, total, `Tasks that are ${word}`, count >= total ? 'ok' : serviceStatus(service).tone));
+    meter(count, total, `Tasks that are ${word}`, count >= total && service.state !== 'update-failed' ? 'ok' : serviceStatus(service).tone));
 }
 
 /** @param {Service} service */

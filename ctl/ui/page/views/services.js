@@ -28,7 +28,7 @@ function replicas({ service, tone }) {
   let whole = service.wanted;
   if (isJob(service)) whole = service.mode === 'global-job' ? service.completed + service.wanted : service.replicas;
   return h('div', { class: 'replicas' },
-    meter(part, whole, job ? 'Completions' : 'Running replicas', part >= whole ? 'ok' : tone),
+    meter(part, whole, job ? 'Completions' : 'Running replicas', part >= whole && service.state !== 'update-failed' ? 'ok' : tone),
     h('span', { class: 'nowrap' }, `${number(part)} / ${number(whole)}`, job && ' done'));
 }
 

@@ -79,7 +79,7 @@ export function updateCard(service, named) {
       h('span', { class: 'head-note' }, service.updateStartedAt > 0 && ['Started ', timeAgo(service.updateStartedAt)])),
     h('div', { class: 'card-body' },
       h('div', { class: 'toolbar' }, h('strong', null, `${number(done)} of ${plural(service.wanted, 'replica')} ${back ? 'restored' : 'updated'}`),
-        h('span', { class: 'muted wrap' }, capitalize(service.updateMessage))),
+        h('span', { class: 'muted wrap' }, tone !== 'bad' && capitalize(service.updateMessage))),
       meter(done, service.wanted, 'Progress of the update', tone),
       h('div', { class: 'lanes' },
         lane(back ? 'Restored' : service.canary ? 'Canary' : 'New', fresh, 'new'),
