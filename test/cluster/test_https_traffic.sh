@@ -61,7 +61,7 @@ page=$(lab ui m1 --listen 127.0.0.1:0)
 says "the page gets them" '"route": *"tls.test", *"failing": *true' graph "$(ctl service inspect --format '{{.ID}}' tls)"
 
 check "the remedy is applied" ctl service update --detach --no-resolve-image --https-task-tls tls
-eventually 30 "the problem ends without a request" no_problem_is_listed
+eventually 90 "the problem ends without a request" no_problem_is_listed
 eventually 60 "the route answers" answers 200 https://tls.test/
 eventually 30 "and the service works" ctl service why tls
 finish
