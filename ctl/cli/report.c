@@ -111,17 +111,8 @@ void report_task(struct ctl *c, const Skep__Service *s, const Skep__Task *t)
     print(c, o);
 }
 
-/* Only people get this hint, so the output that scripts read stays as it is. */
-static void suggest_why(struct ctl *c, const Skep__Service *s, enum outcome outcome)
-{
-    if (c->err_terminal != NULL && s != NULL && outcome >= OUTCOME_PAUSED &&
-        outcome <= OUTCOME_FAILED)
-        (void)fprintf(c->err, "Run 'ctl why %s' to see the cause.\n", service_name(s));
-}
-
 void report_outcome(struct ctl *c, const Skep__Service *s, enum outcome outcome)
 {
-    suggest_why(c, s, outcome);
     c->report.outcome = MAX(c->report.outcome, outcome);
     if (s == NULL)
         return;

@@ -10,6 +10,7 @@
 #include "common/model/service.h"
 #include "ctl/model/edit.h"
 #include "ctl/ops/history.h"
+#include "ctl/ops/problems.h"
 #include "ctl/ops/promote.h"
 #include "ctl/show/hurry.h"
 #include "ctl/show/last_lines.h"
@@ -425,6 +426,10 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
         w->status = timed_out(w);
     if (w->status > 0)
         report_culprit(w);
+    /* Only people get this hint. A failed update has had the leader's advice. */
+    if (w->status > 0 && w->c->err_terminal != NULL && !w->o->judged &&
+        w->outcome != OUTCOME_PAUSED && w->outcome != OUTCOME_ROLLED_BACK)
+        (void)fprintf(w->c->err, PROBLEM_NEXT "ctl why %s\n", service_name(w->now.service));
     watch->done = w->status != GO_ON;
     if (!watch->done && compose_rules_apply(w->now.service->spec))
         hurry_look(&w->hurry, w->c, scratch, watch->deadline_ms);

@@ -20,7 +20,7 @@ order() { request --fail --data x 'https://web.test/?[1-25]'; }
 give_up() { fails_with 'timed out' request -m 8 --parallel --parallel-immediate "$@" 'https://web.test/?[1-6]'; }
 kill_is_named() {
     lab docker m1 exec "$(lab docker m1 ps -q -f name=api)" dd if=/dev/zero of=/dev/null bs=200M count=1
-    give_up --data hang && fails_with 'because of api' ctl status
+    give_up --data hang && fails_with 'Possible cause: api' ctl status
 }
 is_cured() { order && ctl why api | grep 'api works'; }
 
@@ -40,6 +40,6 @@ eventually 40 "only the visitors count" reports web '12 times, the client gave u
 refuses "the problem admits that it knows no cause" 'not known.*api' ctl status --format json
 says "the service behind is not said to work" 'api may have a problem' ctl why api
 eventually 80 "a memory kill points at it" kill_is_named
-refuses "and its verdict has the remedy" 'limit-memory' ctl why api
+refuses "and its verdict has the cause" 'lack of memory' ctl why api
 eventually 60 "the problem ends when orders succeed" is_cured
 finish

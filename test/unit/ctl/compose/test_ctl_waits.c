@@ -23,6 +23,7 @@ struct ending {
 
 static Skep__ProblemListResponse *problems;
 static Skep__LogsReadResponse *logs;
+static bool at_terminal;
 
 static bool service_waits(struct ctl *c, const Skep__Service *s, enum command command)
 {
@@ -87,6 +88,7 @@ static struct ending wait_in(const struct situation *s, enum command command)
     FILE *out = fmemopen(end.text, sizeof(end.text) - 1, "w");
     struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
 
+    c.err_terminal = at_terminal ? out : NULL;
     for (size_t i = 0; i < o->count; i++)
         k.objects[k.object_count++] = o->all[i];
     bool ok =
@@ -216,7 +218,7 @@ TEST_LOOP(a_wait_says_how_it_ends, 0, ARRAY_LEN(endings))
                   "outcome %d: %s", (int)end.outcome, end.text);
 }
 
-TEST_LOOP(a_paused_update_ends_with_the_leaders_one_command, 0, 2)
+TEST_LOOP(a_paused_update_ends_with_the_leaders_one_command, 0, 4)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const struct situation s = { WITH(AS_SERVER, 1, CRASHED(1)), U(PAUSED) };
@@ -227,8 +229,10 @@ TEST_LOOP(a_paused_update_ends_with_the_leaders_one_command, 0, 2)
         "open[0].id=other open[0].command=no open[0].remedy.method=METHOD_NODE_UPDATE "
         "open[1].command=look open[2].command=back open[2].remedy.method=METHOD_NODE_UPDATE");
     problems->open[1]->id = problems->open[2]->id = situation_build(&a, &s)->service->id;
-    const struct ending end = wait_in(&s, _i == 0 ? CREATE : UP_WAIT);
+    at_terminal = _i >= 2;
+    const struct ending end = wait_in(&s, _i % 2 == 0 ? CREATE : UP_WAIT);
 
+    at_terminal = false;
     problems = NULL;
     ck_assert_msg(strstr(end.text, "Next: back\nservice ") != NULL, "%s", end.text);
     ck_assert_msg(strstr(end.text, "ctl ") == NULL, "%s", end.text);
