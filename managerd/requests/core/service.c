@@ -614,18 +614,27 @@ static void warn_of_change(const struct control_env *env, const Skep__Service *o
     mirror_warn(env, old, service, subject);
 }
 
+static Skep__UpdateStatus next_status(const struct control_env *env, const Skep__Service *old)
+{
+    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
+
+    status.started_at = env->core->wall_ns;
+    status.rejected_version = way_back_rejected_version(env->core->store, old);
+    return status;
+}
+
 int control_service_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
     const Skep__ServiceUpdateRequest *req = (const Skep__ServiceUpdateRequest *)request;
     const ProtobufCMessage *found = NULL;
-    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
     int rc = store_resolve(env->core->store, SKEP__KIND__KIND_SERVICE, req->id, &found, e);
 
     if (rc < 0)
         return rc;
     const Skep__Service *old = (const Skep__Service *)found;
     const struct rollback_keep keep = { old, req->keep_replicas, req->keep_secrets };
+    Skep__UpdateStatus status = next_status(env, old);
     Skep__Service service = *old;
 
     if (req->spec_version != 0 && req->spec_version != old->meta->spec_version)
@@ -633,8 +642,6 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
                        "update out of sequence: service %s was changed meanwhile, so this update "
                        "changed nothing; look at it and try again",
                        old->spec->annotations->name);
-    status.started_at = env->core->wall_ns;
-    status.rejected_version = way_back_rejected_version(env->core->store, old);
     service.update_status = &status;
     if (!req->rollback)
         rc = update(env, req, old, &service, e);
@@ -691,13 +698,11 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
 size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
                               Skep__ServiceSpec *spec, bool stays_paused, struct store_tx *tx)
 {
-    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
+    Skep__UpdateStatus status = next_status(env, old);
     Skep__Service service = *old;
 
     status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;
     status.message = (char *)"update in progress";
-    status.started_at = env->core->wall_ns;
-    status.rejected_version = way_back_rejected_version(env->core->store, old);
     service.spec = spec;
     service.update_status =
         service_is_job(spec) || file_run_stands(env->core->store, old) ? NULL : &status;
