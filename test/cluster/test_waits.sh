@@ -1,7 +1,7 @@
 #!/bin/bash
 # At a terminal, a silent command says what it waits for: a service, an engine or the managers. A script gets none of that.
 # lab: -m 1 -w 0
-# seconds: 110
+# seconds: 75
 . "$(dirname "$0")/lib/test.sh"
 
 write_project() {
@@ -23,13 +23,13 @@ check "a project whose health check does not pass" write_project
 check "is started" begin up 'ctl compose up -d --wait --pull never'
 eventually 40 "up names the service and the check" shows up '^Waiting for db: its health check has yet to pass'
 check "the check passes" ctl exec waits_db.1 touch /ready
-eventually 30 "up ends" shows up ended
+eventually 30 "up ends" shows up 'ended.$'
 check "events are followed" begin events 'ctl events'
 check "and logs" begin logs 'ctl service logs -f waits_db'
 check "a quiet command runs in the container" begin quiet 'ctl exec -it waits_db.1 sleep 18'
 check "the service is stopped, which it ignores" begin stop 'ctl compose stop'
 eventually 40 "stop names the service and its host" shows stop '^Waiting for waits_db to stop on m1'
-eventually 30 "the quiet command ends" shows quiet ended
+eventually 30 "the quiet command ends" shows quiet 'ended.$'
 for stream in quiet events logs; do
     says_not "the stream '$stream' has no such line" Waiting shown $stream
 done
