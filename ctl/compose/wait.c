@@ -313,7 +313,8 @@ static const char *awaited_of(struct waiter *w, const struct watched *x)
                   task_error(t)[0] == '\0' && task_has_health_check(t, x->now->spec);
 
     return arena_printf(w->scratch, "%s: %s", compose_name(x->now->spec),
-                        checks      ? "its health check has yet to pass"
+                        checks      ? "its health check has yet to pass; if that runs seldom, "
+                                      "start_interval ends the wait sooner"
                         : t != NULL ? reason_of(w, x)
                                     : "its next task");
 }

@@ -123,8 +123,8 @@ services:
 volumes: {a: , b: }
 YAML
 }
-database 'interval: 20s' ''
-says "a terminal names start_interval" 'db waits .* every 20s; start_interval' at_terminal ctl compose up -d
+database 'interval: 30s' ''
+says "a terminal names start_interval" 'db: its health check has yet to pass; .*start_interval' at_terminal ctl compose up -d
 same "unrelated data stays together" "$(node_of db)" "$(node_of copy)"
 check "down -v" compose down -v
 database 'interval: 1h, start_interval: 1s' 'UPSTREAM_HOST: db'
