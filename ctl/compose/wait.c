@@ -311,12 +311,15 @@ static const char *awaited_of(struct waiter *w, const struct watched *x)
     const Skep__Task *t = x->task;
     bool checks = x->phase == PHASE_STARTING && t != NULL && task_started(t) && !t->was_healthy &&
                   task_error(t)[0] == '\0' && task_has_health_check(t, x->now->spec);
+    const Skep__HealthConfig *check = x->now->spec->task->container->healthcheck;
+    bool seldom = check != NULL && check->start_interval == 0 &&
+                  (check->interval == 0 || check->interval > 10 * TEXT_NS_PER_S);
 
-    return arena_printf(w->scratch, "%s: %s", compose_name(x->now->spec),
-                        checks      ? "its health check has yet to pass; if that runs seldom, "
-                                      "start_interval ends the wait sooner"
+    return arena_printf(w->scratch, "%s: %s%s", compose_name(x->now->spec),
+                        checks      ? "its health check has yet to pass"
                         : t != NULL ? reason_of(w, x)
-                                    : "its next task");
+                                    : "its next task",
+                        checks && seldom ? "; with start_interval, it runs sooner" : "");
 }
 
 /* cause is OUTCOME_FAILED or OUTCOME_TIMED_OUT. */

@@ -400,7 +400,7 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     struct waiting *w = watch->ctx;
     int rc = tracker_read(&w->tracker, scratch, watch_limit_ms(watch, scratch, w->wait_ms), e);
 
-    if (client_is_outage(rc) && w->c->err_terminal == NULL)
+    if (client_is_outage(rc) && (w->c->err_terminal == NULL || w->c->out_terminal == NULL))
         screen_say(&w->screen, "overall progress", "no answer from the managers, trying again");
     if (rc < 0)
         return rc;

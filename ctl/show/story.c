@@ -109,7 +109,10 @@ static void print_command(FILE *out, struct arena *a, const struct incident *in,
     for (enum blame blame = DIED; blame > NONE; blame--) {
         for (size_t i = 0; i < in->count; i++) {
             const Skep__TimelineEntry *e = in->at[i];
-            const int64_t end_ns = e->what->ended_at != 0 ? e->what->ended_at : now_ns;
+            /* The first lines of a lasting fault tell its cause. */
+            const int64_t end_ns =
+                MIN(e->what->ended_at != 0 ? e->what->ended_at : now_ns,
+                    e->what->started_at + (WHOLE_LOG_S - BEFORE_S - AFTER_S) * TEXT_NS_PER_S);
 
             if (e->n_services == 0 || blame_of(in, e) != blame)
                 continue;

@@ -93,7 +93,7 @@ struct waiter {
     bool quiet; /* only a failure is told */
     enum stack_mirrors_goal goal;
     bool is_new; /* the deployment gives a service a mirror */
-    bool moved;
+    bool moved, told;
     uint64_t error_ms;           /* when a volume first had an error; 0: never */
     uint64_t stage, progress_ms; /* the mirrors' stage, and when it last changed */
 };
@@ -153,6 +153,10 @@ static int look(struct watch *watch, struct context *scratch, struct err *e)
     w->moved |= fills && (s.moving || s.lacking);
     watch->done = !waits || watch->overdue ||
                   has_stalled(w, s.stage, fills && s.moving, fills && s.error != NULL);
+    if (!watch->done && !w->told && !w->quiet && c->err_terminal == NULL) {
+        (void)fprintf(c->err, "Waiting for the mirror\n");
+        w->told = true;
+    }
     if (s.lines.count > 0)
         watch->awaited = arena_printf(scratch->arena, "the mirror: the %s", s.lines.items[0]);
     if (!watch->done || (w->goal == STACK_MIRRORS_CREATED && !s.creating))

@@ -134,7 +134,7 @@ export function logsPanel(services, source, owner) {
   function choices() {
     const all = services();
     const tasks = all.flatMap((service) => tasksOfService(service.id)).filter((task) => task.node)
-      .sort((a, b) => Number(a.ended) - Number(b.ended) || compareNames(taskName(a), taskName(b)) || b.since - a.since)
+      .sort((a, b) => Number(!!a.ended) - Number(!!b.ended) || compareNames(taskName(a), taskName(b)) || b.since - a.since)
       .filter((task, index) => index < CHOICES_MAX || task.id === source);
     const pairs = [['', all.length > 1 ? 'All services' : 'All tasks'],
       ...(all.length > 1 ? all.map((service) => [service.id, service.name]) : []),

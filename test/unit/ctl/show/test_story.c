@@ -101,9 +101,9 @@ TEST(one_command_has_each_cause_of_an_incident)
 TEST(the_command_of_a_large_incident_is_limited)
 {
     for (int i = 0; i < 9; i++)
-        add(100, 9000, arena_printf(&arena, "replicas-missing service s%d runs 0 of 1", i), "");
+        add(100 + i, 9000, arena_printf(&arena, "replicas-missing service s%d runs 0 of 1", i), "");
     add(101, 0, "task-crashed service db crashed", "type=CRASH");
-    HAS(tell(), "--until 1970-01-01T02:31:45Z -n 100 db s0 s1 s2 s3 s4\n");
+    HAS(tell(), "--until 1970-01-01T00:15:48Z -n 100 db s0 s1 s2 s3 s4\n");
 }
 
 TEST(routine_deployments_neither_hide_a_fault_nor_take_its_blame)
