@@ -5,7 +5,7 @@
 #include "ctl/compose/checkout.h"
 #include "ctl/compose/stored_file.h"
 #include "ctl/compose/volumes.h"
-#include "ctl/parse/shell_quote.h"
+#include "common/shell_quote.h"
 #include "ctl/show/consent.h"
 #include "ctl/show/heading.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "ctl/parse/shell_quote.h"
+#include "common/shell_quote.h"
 
 #define DIGITS "0123456789"
 

@@ -255,7 +255,9 @@ static int refuse_without_copy(const struct store *s, const Skep__Mirror *m, str
                    "no host that is ready has a whole copy; %s, or if the data is gone for good, "
                    "%srun 'ctl node rm --force %s', rejoin it and see 'ctl status'",
                    remedy,
-                   node->spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER ? "demote it, " : "",
+                   node->spec->desired_role == SKEP__NODE_ROLE__ROLE_MANAGER
+                       ? "demote it once another manager exists, "
+                       : "",
                    name);
 }
 

@@ -10,8 +10,6 @@
 #include "managerd/requests/core/harm.h"
 #include "managerd/store/levels.h"
 
-enum { OFFER_COST_MAX = 4 * PROBLEMS_OPEN_MAX }; /* of one check */
-
 #define ROW(name, request, answer, flags, who, where, roles, limit, action, handler)               \
     { SKEP__METHOD__METHOD_##name, request, CONTROL_OF_##handler },
 static const struct control_method methods[] = { ALL_METHODS(ROW) };
@@ -24,6 +22,24 @@ void scan_detail(struct scan *s, Skep__Problem *p, const char *format, ...)
     if (text[0] != '\0' && strlen(p->detail) + strlen(text) + 2 < PROBLEM_TEXT_BYTES_MAX)
         p->detail = arena_printf(s->arena, "%s%s%s", p->detail, p->detail[0] != '\0' ? " " : "",
                                  problem_sentence(s->arena, text));
+}
+
+void scan_explain(struct scan *s, Skep__Problem *p, const char *format, ...)
+{
+    char text[PROBLEM_TEXT_BYTES_MAX];
+
+    SCAN_FORMAT(text, format);
+    p->explanation = arena_printf(s->arena, "%s %s.", p->explanation, text);
+    scan_detail(s, p, "%s", text);
+}
+
+const char *scan_node_word(const struct scan *s, const ProtobufCMessage *node)
+{
+    const char *name = object_name(node);
+    const ProtobufCMessage *found = NULL;
+    int rc = store_resolve(s->store, SKEP__KIND__KIND_NODE, name, &found, NULL);
+
+    return rc == 0 && found == node ? shell_quote(s->arena, name) : object_id(node);
 }
 
 void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...)

@@ -4,32 +4,10 @@
 #include "common/model/task.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/fitness.h"
-#include "managerd/model/volume_use.h"
-#include "managerd/volumes/core/plan.h"
 
-/* A drain stops a task whose data it cannot move. */
-static bool drain_would_move(const struct scan *s, const Skep__Task *t)
-{
-    const struct core_env env = scan_env(s);
-    const struct volume_uses uses = volume_uses_of_task(s->arena, s->store, t);
-    const Skep__Volume *v =
-        uses.count > 0 ? volume_on_node(s->store, uses.items[0].name, t->node_id) : NULL;
-    const Skep__Node *target = NULL;
-
-    if (v == NULL || fitness_writes_folder(s->store, t->service_id,
-                                           store_service(s->store, t->service_id)->spec))
-        return false;
-    const struct plan plan = plan_gather(&env, s->arena, v);
-
-    return plan_choose(&plan, "", &target, NULL) == 0 && !node_unfit_for_tasks(target);
-}
-
+/* A drain stops tasks, so it is a decision, and the command only shows its plan. */
 static void advise_on_data(struct scan *s, Skep__Problem *p, const Skep__Node *node)
 {
-    /* A move needs the host's engine and its disk. */
-    bool movable = node->fitness->fault != HOST_CHECK(ENGINE) &&
-                   fitness_symptom(node->fitness).cause != SYMPTOM(DISK_HANGS);
-    const char *name = NULL;
     struct store_iter it;
 
     for (const Skep__Task *t = store_node_tasks(s->store, node->id, &it); t != NULL;
@@ -37,16 +15,15 @@ static void advise_on_data(struct scan *s, Skep__Problem *p, const Skep__Node *n
         if (t->slot == 0 || !task_is_wanted(t) ||
             fitness_data_of(s->store, t) != TASK_DATA_ONE_COPY)
             continue;
-        name = store_service(s->store, t->service_id)->spec->annotations->name;
-        movable = movable && drain_would_move(s, t);
-    }
-    if (name == NULL)
+        p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
+        scan_explain(s, p,
+                     "Service %s has its only copy of data there. A drain moves the volumes that "
+                     "the host can still read, but no folders, and stops what can run nowhere else",
+                     store_service(s->store, t->service_id)->spec->annotations->name);
+        scan_refer(s, p, "ctl node update --availability drain --dry-run %s",
+                   scan_node_word(s, &node->base));
         return;
-    p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
-    scan_detail(s, p, "Service %s has its only copy of data there%s", name,
-                movable ? "" : ", and a drain could not move all data");
-    if (movable)
-        offer_drain_or_end(s, p, node);
+    }
 }
 
 void find_in_fitness(struct scan *s, const void *object)

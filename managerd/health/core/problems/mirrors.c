@@ -94,14 +94,12 @@ static bool offer_newest_copy(struct scan *s, Skep__Problem *p, const Skep__Volu
     request.from = side->hostname;
     if (!mirror_is_meant(s->store, v, request.from) ||
         !scan_offer(s, p, &request.base, "ctl volume failover %s --from %s", request.ref,
-                    request.from))
+                    shell_quote(s->arena, request.from)))
         return false;
-    const char *price = arena_printf(
-        s->arena, "The command takes the copy on %s, and gives up the later writes for good",
-        side->hostname);
-
-    scan_detail(s, p, "%s", price);
-    p->explanation = arena_printf(s->arena, "%s %s.", p->explanation, price);
+    scan_explain(s, p,
+                 "The command takes the copy on %s, and gives up the later writes for good, in all "
+                 "volumes of the mirror",
+                 side->hostname);
     return true;
 }
 
@@ -127,7 +125,7 @@ static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char
         scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause, way);
 
     if (v == NULL || !m->formatted || first == NULL ||
-        (sure && !parted && awaited == NULL && offer_newest_copy(s, p, v, m)))
+        (sure && !parted && mirrors_is_lost(s->store, m) && offer_newest_copy(s, p, v, m)))
         return;
     /* A host that is up with its copy has to be repaired or switched off first. */
     const Skep__MirrorSide *held =
@@ -140,7 +138,7 @@ static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char
     if (mirrors_is_lost(s->store, m)) {
         advise_on_loss(s, p, v);
     } else if (!is_held && mirror_is_meant(s->store, v, "")) {
-        scan_detail(s, p, "Without --from, a failover says what is left");
+        scan_explain(s, p, "Without --from, a failover changes nothing, and says what is left");
         scan_refer(s, p, "ctl volume failover %s", volume_name(v));
     }
 }
@@ -166,8 +164,6 @@ static void report_one_copy(struct scan *s, const struct data_facts *d, const ch
                     "Switch off no other host until that one works again, or a third has taken its "
                     "place, which begins after %u minutes",
                     mirror_patience_minutes(m));
-    if (has_two)
-        offer_drain_or_end(s, p, d->second);
 }
 
 /* Two whole copies do not mean that tasks can use the file system on them. */

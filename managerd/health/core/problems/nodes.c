@@ -7,7 +7,6 @@
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/unheard.h"
 #include "managerd/model/network_ports.h"
-#include "proto/control.pb-c.h"
 
 /* Nodes renew their certificates before 80 % of the lifetime has passed. */
 enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
@@ -15,19 +14,6 @@ enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
 bool node_is_retired(const Skep__Node *node)
 {
     return node_is_drained(node) && node_is_down(node) && node->manager == NULL;
-}
-
-void offer_drain_or_end(struct scan *s, Skep__Problem *p, const Skep__Node *node)
-{
-    Skep__NodeUpdateRequest request = SKEP__NODE_UPDATE_REQUEST__INIT;
-    Skep__NodeSpec spec = *node->spec;
-
-    spec.availability = node_is_drained(node) ? SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE
-                                              : SKEP__NODE_AVAILABILITY__AVAILABILITY_DRAIN;
-    request.id = node->id;
-    request.spec = &spec;
-    (void)scan_offer(s, p, &request.base, "ctl node update --availability %s %s",
-                     node_is_drained(node) ? "active" : "drain", scan_node_name(s, node->id));
 }
 
 /* Returns the sentence that names the services with closed ports and the remedy, or "". */

@@ -81,10 +81,11 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const Skep__Revision *good = find_good(s->store, service);
+    const char *name = object_name(&service->base);
     Skep__StackRollbackRequest all = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     Skep__ServiceUpdateRequest one = SKEP__SERVICE_UPDATE_REQUEST__INIT;
 
-    if (good == NULL)
+    if (good == NULL || s->offer_cost >= OFFER_COST_MAX)
         return;
     all.stack = (char *)revisions_stack_name(service->spec);
     const Skep__History *h = all.stack != NULL ? revisions_assemble(s->store, all.stack, &a) : NULL;
@@ -93,17 +94,19 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
     if (w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to)) {
         all.number = w.to->number;
         all.keep_replicas = w.scaled;
-        (void)scan_offer(s, p, &all.base, "ctl stack rollback %s%s", options_of(s, w), all.stack);
+        (void)scan_offer(s, p, &all.base, "ctl stack rollback %s%s", options_of(s, w),
+                         shell_quote(&a, all.stack));
     }
     one.id = service->id;
     one.rollback = true;
-    if (good->spec_version != service->previous_spec_version) {
-        w = find_way(revisions_of_service(s->store, service->id), service->id, good->spec_version);
-        if (w.to == NULL)
-            return;
+    w = find_way(revisions_of_service(s->store, service->id), service->id, good->spec_version);
+    if (good->spec_version == service->previous_spec_version) {
+        (void)scan_offer(s, p, &one.base, "ctl service rollback %s", name);
+    } else if (w.to != NULL) {
         one.to_revision = w.to->number;
         one.keep_replicas = w.scaled;
+        (void)scan_offer(s, p, &one.base, "ctl service rollback %s%s", options_of(s, w), name);
     }
-    (void)scan_offer(s, p, &one.base, "ctl service rollback %s%s",
-                     one.to_revision != 0 ? options_of(s, w) : "", s->name);
+    if (p->remedy != NULL)
+        scan_explain(s, p, "The command starts the former version on the present data");
 }

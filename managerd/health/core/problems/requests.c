@@ -7,6 +7,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/host_check.h"
 #include "common/model/release.h"
+#include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/https/core/traffic/findings.h"
 #include "managerd/model/protected.h"
@@ -25,15 +26,15 @@ struct search {
 struct clue {
     const ProtobufCMessage *object; /* a service or a node; NULL: there is no clue */
     const char *fact;
-    const Skep__Problem *problem; /* NULL unless the fact is its summary */
+    bool judged; /* the judge has seen the route fail under this service's paused update */
 };
 
 /* Returns a problem of the service that makes requests fail, or NULL. */
 static const Skep__Problem *fault_of(const struct scan *s, const char *service_id)
 {
     static const enum problem_code causes[] = {
-        PROBLEM_OUT_OF_MEMORY, PROBLEM_TASK_FAILED,  PROBLEM_REPLICAS_MISSING, PROBLEM_TASK_FROZEN,
-        PROBLEM_PORT_CLOSED,   PROBLEM_PROXY_FAILED, PROBLEM_UPDATE_FAILED,
+        PROBLEM_OUT_OF_MEMORY, PROBLEM_TASK_FAILED, PROBLEM_REPLICAS_MISSING,
+        PROBLEM_TASK_FROZEN,   PROBLEM_PORT_CLOSED, PROBLEM_PROXY_FAILED,
     };
 
     for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
@@ -85,7 +86,7 @@ static struct clue clue_in(const struct scan *s, const Skep__Service *service)
     struct store_iter it = { 0 };
 
     if (p != NULL)
-        return (struct clue){ &service->base, p->summary, p };
+        return (struct clue){ .object = &service->base, .fact = p->summary };
     if (service->run_state == SKEP__RUN_STATE__RUN_STOPPED)
         return (struct clue){ .object = &service->base, .fact = "is stopped" };
     for (const Skep__Task *t = store_service_tasks(s->store, service->id, &it); t != NULL;
@@ -109,16 +110,37 @@ static struct clue clue_in(const struct scan *s, const Skep__Service *service)
     return (struct clue){ 0 };
 }
 
+/* A paused update may be weeks old. Only the judge knows whether it makes this route fail. */
+static struct clue clue_in_updates(const struct search *c, const char *route)
+{
+    struct clue clue = { 0 };
+
+    for (size_t i = c->count; i-- > 0 && !clue.judged;) {
+        const Skep__Service *service = c->services[i];
+        const Skep__Problem *p = scan_open(c->s, PROBLEM_UPDATE_FAILED, service->id);
+        const Skep__Project *project = protected_service(c->s->store, service->spec);
+        const Skep__Release *r = project != NULL ? project->release : NULL;
+        bool judged = r != NULL && service->meta->spec_version > r->since_version &&
+                      text_list_has(r->failed_routes, r->n_failed_routes, route);
+
+        if (p != NULL && (judged || clue.object == NULL))
+            clue = (struct clue){ &service->base, p->summary, judged };
+    }
+    return clue;
+}
+
 /* Also lists the suspects. A fault spreads to the front, so the farthest counts. */
-static struct clue find_clue(struct search *c)
+static struct clue find_clue(struct search *c, const Skep__RouteTraffic *r)
 {
     struct scan *s = c->s;
     struct clue clue = { 0 };
 
-    for (size_t i = 0; i < c->count && s->list.n_suspects < PROBLEMS_OPEN_MAX; i++)
+    for (size_t i = 0; r->passed_on && i < c->count && s->list.n_suspects < PROBLEMS_OPEN_MAX; i++)
         add_behind(c, c->services[i]);
     for (size_t i = c->count; i-- > 0 && clue.object == NULL;)
         clue = clue_in(s, c->services[i]);
+    if (clue.object == NULL)
+        clue = clue_in_updates(c, r->route);
     for (size_t i = 1; i < c->count; i++) {
         Skep__Suspect *m = MESSAGE_NEW(s->arena, suspect);
 
@@ -130,26 +152,14 @@ static struct clue find_clue(struct search *c)
     return clue;
 }
 
-static void explain(struct scan *s, Skep__Problem *p, const char *sentence)
-{
-    p->explanation = arena_printf(s->arena, "%s %s.", p->explanation, sentence);
-    scan_detail(s, p, "%s.", sentence);
-}
-
 static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
 {
-    const char *name = object_name(clue.object);
-
-    explain(s, p, arena_printf(s->arena, "Possible cause: %s %s", name, clue.fact));
-    if (clue.problem != NULL)
-        p->remedy = clue.problem->remedy;
-    if (p->remedy != NULL) {
-        p->command = clue.problem->command;
-        scan_detail(s, p, "Run '%s'", p->command);
-    }
-    scan_refer(s, p, "ctl %s %s",
-               clue.object->descriptor == &skep__node__descriptor ? "node inspect --pretty" : "why",
-               name);
+    scan_explain(s, p, "Possible cause: %s %s", object_name(clue.object), clue.fact);
+    if (clue.judged)
+        offer_rollback(s, p, (const Skep__Service *)clue.object);
+    if (clue.object->descriptor == &skep__node__descriptor)
+        scan_refer(s, p, "ctl node inspect --pretty %s", scan_node_word(s, clue.object));
+    scan_refer(s, p, "ctl why %s", object_name(clue.object));
 }
 
 /* Names the latest change if the failures began soon after it, unless traffic has cleared it. */
@@ -159,7 +169,7 @@ static void tell_of_change(struct scan *s, Skep__Problem *p, const Skep__Service
     const char *stack = revisions_stack_name(service->spec);
     const Skep__Project *project = protected_service(s->store, service->spec);
     const Skep__Release *r = project != NULL ? project->release : NULL;
-    const Skep__History *h = stack != NULL ? revisions_assemble(s->store, stack, s->arena)
+    const Skep__History *h = stack != NULL ? revisions_of_stack(s->store, stack)
                                            : revisions_of_service(s->store, service->id);
     size_t i = h != NULL ? h->n_entries - 1 : 0;
 
@@ -170,24 +180,23 @@ static void tell_of_change(struct scan *s, Skep__Problem *p, const Skep__Service
     if (e == NULL || began_ns - e->created_at >= CHANGE_RECENT_NS ||
         (r != NULL && r->state == RELEASE(PASSED) && r->number >= e->number))
         return;
-    explain(s, p,
-            arena_printf(s->arena, "The failures began soon after revision %" PRIu64, e->number));
+    scan_explain(s, p, "The failures began soon after revision %" PRIu64, e->number);
     scan_refer(s, p, "ctl %s history %s", stack != NULL ? "stack" : "service",
-               stack != NULL ? stack : s->name);
+               stack != NULL ? shell_quote(s->arena, stack) : s->name);
 }
 
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
                           const Skep__RouteTraffic *r)
 {
     struct search c = { .s = s, .services = { service }, .count = 1 };
-    const struct clue clue = r->passed_on ? find_clue(&c) : clue_in(s, service);
+    const struct clue clue = find_clue(&c, r);
     struct few behind = { 0 };
 
     if (clue.object != NULL)
         follow_clue(s, p, clue);
     if (clue.object != NULL || !r->passed_on)
         return;
-    explain(s, p, "The cause is not known");
+    scan_explain(s, p, "The cause is not known");
     for (size_t i = 1; i < c.count; i++)
         few_add(&behind, object_name(&c.services[i]->base));
     if (behind.count > 0)
@@ -200,12 +209,8 @@ void find_in_requests(struct scan *s, const void *object)
 {
     const struct traffic_facts facts = { s->facts->traffic, s->store, s->now_ns, s->facts->now_ms };
 
-    if (facts.traffic == NULL || !traffic_may_fail(facts.traffic, s->id))
-        return;
-    const Skep__Problem *fault = fault_of(s, s->id);
-
-    /* The warning of a failed update does not say that visitors get errors. */
-    if (fault != NULL && fault != scan_open(s, PROBLEM_UPDATE_FAILED, s->id))
+    if (facts.traffic == NULL || !traffic_may_fail(facts.traffic, s->id) ||
+        fault_of(s, s->id) != NULL)
         return;
     const Skep__RouteTrafficResponse list = traffic_findings(s->arena, &facts, object, false);
 

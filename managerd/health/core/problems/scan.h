@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "common/arena.h"
+#include "common/shell_quote.h"
 #include "common/text.h"
 #include "managerd/health/core/problems/codes.h"
 #include "managerd/health/core/problems/problems.h"
@@ -19,6 +20,7 @@
 #define BACKUP_AGE_MAX_NS (2 * DAY_NS)
 #define ONLY_AGENT_SILENT ": the host answers, but its agent does not"
 #define AGENT_COMMAND "systemctl status skep-agentd"
+enum { OFFER_COST_MAX = 4 * PROBLEMS_OPEN_MAX }; /* of one check */
 
 #define SCAN_FORMAT(text, format)                                                                  \
     do {                                                                                           \
@@ -61,6 +63,8 @@ Skep__Problem *scan_report(struct scan *s, enum problem_code code, const char *s
                            const char *explanation_format, ...) PRINTF(4, 5);
 /* Adds a sentence that only `detail` has. That lists all its parts in the order of these calls. */
 void scan_detail(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
+/* Adds a sentence to the explanation, and so to `detail`. */
+void scan_explain(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
 /* Gives p a command that only shows more, or one for a host's shell, unless it has a command. */
 void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...) PRINTF(3, 4);
 /* Makes the request p's remedy, unless it has one. Its type's control function must accept it,
@@ -83,6 +87,8 @@ void scan_unchecked(struct scan *s, const char *what, const struct few *names);
 /* Returns the leader's view for its cores; without one, only the store and the time. */
 struct core_env scan_env(const struct scan *s);
 const char *scan_node_name(const struct scan *s, const char *node_id);
+/* Returns the word for the node in a command: its name, unless that would not find it. */
+const char *scan_node_word(const struct scan *s, const ProtobufCMessage *node);
 /* Returns "2 hours ago" or "in 2 hours". */
 const char *scan_when(const struct scan *s, int64_t at_ns);
 
@@ -118,8 +124,6 @@ void services_unsettle(struct problems *p);
 bool node_is_retired(const Skep__Node *node);
 /* Tells whether find_in_node() has found the node down, although its host answers. */
 bool host_is_unheard(const struct scan *s, const char *node_id);
-/* Offers to drain the node, or to make it active if it is drained. */
-void offer_drain_or_end(struct scan *s, Skep__Problem *p, const Skep__Node *node);
 /* Says how to go on without the volume's host, and gives p the best way as its command. */
 void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v);
 /* Returns NULL if the leader has none from this node. */

@@ -66,8 +66,6 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
 
     if (code == PROBLEM_UPDATE_FAILED)
         offer_rollback(s, p, store_service(s->store, s->id));
-    if (p->remedy != NULL)
-        scan_detail(s, p, "That starts the former version on the present data");
     scan_refer(s, p, "ctl why %s", s->name);
     p->started_at = cause->since_ns;
     return p;

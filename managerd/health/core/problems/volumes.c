@@ -57,24 +57,21 @@ static bool is_called_off(const struct scan *s, const Skep__Volume *v, const str
            !plan_is_misplaced(env, v) && siblings_are_apart(&plan);
 }
 
-static void find_in_moves(struct scan *s, const Skep__Volume *v, const Skep__Node *holder)
+static void find_in_moves(struct scan *s, const Skep__Volume *v)
 {
     const struct core_env env = scan_env(s);
     const Skep__VolumeOperation *last = v->last_move;
     const char *node = siblings_parting_to(&env, v);
-    Skep__Problem *p = NULL;
 
     if (v->drain_error[0] != '\0') {
-        p = scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node", "%s",
-                        v->drain_error);
+        scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node", "%s",
+                    v->drain_error);
     } else if (last != NULL && last->error[0] != '\0' && !last->cancelled &&
                volume_moving(v) == NULL && s->now_ns - last->ended_at < RECENT_NS &&
                !is_called_off(s, v, &env)) {
-        p = scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "was not moved", "%s", last->error);
-        p->started_at = last->ended_at;
+        scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "was not moved", "%s", last->error)->started_at =
+            last->ended_at;
     }
-    if (p != NULL && node_is_ready(holder) && node_is_drained(holder))
-        offer_drain_or_end(s, p, holder);
     if (node != NULL)
         scan_report(s, PROBLEM_VOLUME_CROWDED, "is leaving the host of a service of the same image",
                     "It goes to %s while all services of that image run. Switch off no other host "
@@ -94,12 +91,13 @@ void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v)
 
     request.ref = arena_printf(s->arena, "%s@%s", volume_name(v), v->holder->hostname);
     if (c != NULL && c->taken_at >= v->backed_up_at &&
-        scan_offer(s, p, &request.base, "ctl volume failover %s", request.ref)) {
+        scan_offer(s, p, &request.base, "ctl volume failover %s",
+                   shell_quote(s->arena, request.ref))) {
+        scan_explain(s, p,
+                     "If it does not come back, the command goes on with the copy on %s from %s, "
+                     "without the later writes",
+                     c->host->hostname, scan_when(s, c->taken_at));
         p->detail = detail;
-        p->explanation = arena_printf(s->arena,
-                                      "%s If it does not come back, the command goes on with the "
-                                      "copy on %s from %s, without the later writes.",
-                                      p->explanation, c->host->hostname, scan_when(s, c->taken_at));
     } else if (v->n_claims > 0 && volume_claimant(s->store, v, v->claims[0]) != NULL) {
         scan_refer(s, p, "ctl why %s", v->claims[0]->service);
     }
@@ -183,7 +181,8 @@ static void find_in_left(struct scan *s, const Skep__Volume *v)
             scan_report(s, PROBLEM_VOLUME_LEFT, "has files that its service lacks",
                         "It seemed empty when %s was lost. Saving the files ends this warning",
                         v->holder->hostname),
-            "ctl backup export %s@%s %.12s.tar", s->name, v->holder->hostname, s->name);
+            "ctl backup export %s@%s %.12s.tar", s->name,
+            shell_quote(s->arena, v->holder->hostname), s->name);
         return;
     }
 }
@@ -216,7 +215,7 @@ void find_in_volume(struct scan *s, const void *object)
         report_loss(s, v, holder, settings.in_use);
     else if (settings.standby_ns > 0)
         find_in_standby(s, v, settings.standby_ns);
-    find_in_moves(s, v, holder);
+    find_in_moves(s, v);
     find_in_left(s, v);
     /* A volume that was never backed up may be a cache. */
     if (backup_repository(s->store) == NULL && settings.in_use && v->backed_up_at > 0 &&
@@ -224,5 +223,6 @@ void find_in_volume(struct scan *s, const void *object)
         scan_refer(s,
                    scan_report(s, PROBLEM_VOLUME_BACKUP_OLD, "has no recent backup",
                                "The last one was made %s", scan_when(s, v->backed_up_at)),
-                   "ctl backup export %s@%s %s.tar", s->name, v->holder->hostname, s->name);
+                   "ctl backup export %s@%s %s.tar", s->name,
+                   shell_quote(s->arena, v->holder->hostname), s->name);
 }

@@ -42,6 +42,7 @@ struct timeline {
     uint64_t arrivals;
     struct timeline_extent extent;
     uint64_t now_ms, due_ms, rest_ms; /* nothing is written before rest_ms */
+    int64_t changed_ns;               /* of the latest change, or the takeover */
     bool refused;
 };
 
@@ -132,6 +133,12 @@ static uint64_t pause_ms(const Skep__TimelineEntry *old, const Skep__TimelineEnt
     return MAX((uint64_t)age_ms, (uint64_t)PAUSE_MS_MIN);
 }
 
+static bool is_change(const Skep__TimelineEntry *e)
+{
+    return e->type == ENTRY(RELEASE) || e->type == ENTRY(MOVE) || e->type == ENTRY(VERDICT) ||
+           e->type == ENTRY(ADDRESS) || e->type == ENTRY(FAILOVER);
+}
+
 void timeline_put(struct timeline *t, const struct store *s, const Skep__TimelineEntry *entry)
 {
     CLEANUP_ARENA struct arena arena = { 0 };
@@ -157,6 +164,7 @@ void timeline_put(struct timeline *t, const struct store *s, const Skep__Timelin
     e->n_services = MIN(e->n_services, (size_t)SERVICES_MAX);
     e->count = MAX(e->count, 1u);
     e->latest_at = MAX(e->latest_at, p->started_at);
+    t->changed_ns = is_change(e) ? MAX(t->changed_ns, p->started_at) : t->changed_ns;
     e->meta = old != NULL ? old->meta : NULL;
     if (w == NULL && old != NULL && message_equal(&old->base, &e->base))
         return;
@@ -190,18 +198,21 @@ bool timeline_continues(struct timeline *t, const struct store *s, const Skep__T
     if (llabs(at_ns - timeline_last_ns(last)) >
         (flaps || last->count > PROMPT_REPEATS ? REPEAT_NS : SAME_FAULT_NS))
         return false;
+    if (t->changed_ns < last->latest_at) /* a burst of crashes must not search for each one */
+        return true;
     CLEANUP_ARENA struct arena arena = { 0 };
     const struct timeline_entries all = timeline_all(t, s, &arena);
 
-    /* Faults never divide each other, and neither do other projects' changes: several crash loops,
-     * or one beside a busy pipeline, would flood the timeline. */
+    /* Only its own changes divide a fault, and those of hosts also divide failed requests. Crash
+     * loops beside a busy pipeline or a rolling reboot would otherwise flood the timeline. */
     for (size_t i = 0; i < all.count; i++) {
         const Skep__TimelineEntry *e = all.at[i];
 
-        if ((e->type == ENTRY(RELEASE) || e->type == ENTRY(MOVE) || e->type == ENTRY(VERDICT) ||
-             e->type == ENTRY(ADDRESS) || e->type == ENTRY(FAILOVER)) &&
-            e->what->started_at > last->what->started_at && e->what->started_at <= at_ns &&
-            (e->stack[0] == '\0' || last->stack[0] == '\0' || strcmp(e->stack, last->stack) == 0))
+        if (is_change(e) && e->what->started_at > last->what->started_at &&
+            e->what->started_at <= at_ns &&
+            (e->stack[0] != '\0' ? strcmp(e->stack, last->stack) == 0
+                                 : last->type == ENTRY(FAILED_REQUESTS) ||
+                                       strcmp(e->what->id, last->what->id) == 0))
             return false;
     }
     return true;
@@ -367,6 +378,7 @@ static void start(void *core, const struct core_env *env)
     struct timeline *t = core;
 
     t->extent = stored_extent(env);
+    t->changed_ns = env->wall_ns;
     t->now_ms = env->now_ms;
     t->due_ms = CORE_NEVER;
 }

@@ -113,11 +113,11 @@ static Skep__RouteTraffic__State state_of(const struct watch *w)
 {
     if (w->failing)
         return TRAFFIC_STATE(FAILING);
-    const bool lasts =
-        w->mostly_since_ms != 0 && w->failure_ms >= w->mostly_since_ms + WATCH_SAMPLE_MS;
-
-    return w->failed_in_a_row >= (lasts ? WATCH_RUN_LASTING : WATCH_RUN) ? TRAFFIC_STATE(SUSPECT)
-                                                                         : TRAFFIC_STATE(FINE);
+    /* Unlike the run, a spell leaves out scanners and long polls. */
+    return w->failed_in_a_row >= WATCH_RUN_LASTING &&
+                   w->spell.last_ms - w->spell.since_ms >= WATCH_SAMPLE_MS
+               ? TRAFFIC_STATE(SUSPECT)
+               : TRAFFIC_STATE(FINE);
 }
 
 static void judge(const struct subject *s, const struct route_traffic *r, Skep__RouteTraffic *m)

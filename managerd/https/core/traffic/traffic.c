@@ -7,6 +7,7 @@
 #include "common/hash.h"
 #include "common/model/route.h"
 #include "common/model/release.h"
+#include "common/model/service.h"
 #include "managerd/model/protected.h"
 
 enum {
@@ -150,7 +151,7 @@ static void forget_outcomes(struct route_traffic *r)
     r->may_be_repaired = false;
 }
 
-/* Any change may be the repair, so the next requests decide. The totals go on. */
+/* Any change but a pause may be the repair, so the next requests decide. The totals go on. */
 static void on_service(struct traffic *t, const struct store *s, const char *id, uint64_t now_ms)
 {
     struct service_traffic *before = take_out(&t->services, id);
@@ -161,7 +162,7 @@ static void on_service(struct traffic *t, const struct store *s, const char *id,
 
         if (r != NULL && r->traffic == NULL && before->routes[i].traffic != NULL) {
             r->traffic = TAKE_PTR(before->routes[i].traffic);
-            r->traffic->may_be_repaired = true;
+            r->traffic->may_be_repaired = !service_is_paused(store_service(s, id));
         }
     }
     if (service != NULL) {

@@ -105,7 +105,7 @@ static const struct {
 } remains[] = {
     { "sides[0].whole=false sides[1].went_back.count=1", "mount the disk on n0", false },
     { "sides[0].whole=false sides[1].went_back.count=1", "newer disk back", true },
-    { "sides[0].whole=false sides[1].went_back.count=0", "--from n1'", true },
+    { "sides[0].whole=false sides[1].went_back.count=0", "Run 'ctl volume failover data'", true },
     { "sides[0].went_back.count=1 sides[1].hangs=true", "when that host is up", true },
     { "sides[0].whole=false sides[1].state=STALE", "gives up the later writes for good", true },
     { "sides[0].whole=false sides[0].went_back.count=1 sides[1].whole=false", "disk on n1", true },
@@ -263,6 +263,8 @@ static void check_advice(void)
         ck_assert_msg(strstr(answer, "'ctl status' says why") == NULL, "%s: %s", status, answer);
     }
     ck_assert_msg(strstr(status, "VOLUME") == NULL && strstr(status, "NODE") == NULL, "%s", status);
+    ck_assert_msg(strstr(status, "disk back") == NULL || strstr(status, "gives up") == NULL, "%s",
+                  status);
     for (size_t i = 0; i < 2; i++) {
         const Skep__MirrorSide *side = mirror_side_on(mirror(), nodes[i]);
         const Skep__Node *node = store_node(w->store, nodes[i]);
@@ -320,12 +322,25 @@ TEST(a_stale_copy_is_offered_only_when_no_host_is_left_to_wait_for)
 
     ck_assert_str_eq(p->command, "ctl volume failover data");
     ck_assert_ptr_null(p->remedy);
+    contains(p->explanation, "changes nothing");
     world_node_remove(w, "n0");
     p = status_problem(&arena, w->store, w->wall_ns, "mirror-unavailable");
     ck_assert_str_eq(p->command, "ctl volume failover data --from n1");
     ck_assert_ptr_nonnull(p->remedy);
-    contains(p->explanation, "gives up the later writes for good");
+    contains(p->explanation, "gives up the later writes for good, in all volumes of the mirror");
     ck_assert_int_eq(fail_over("n1"), 0);
+}
+
+TEST(a_command_quotes_a_host_name_for_the_shell)
+{
+    leave_stale_copy();
+    world_node_remove(w, "n0");
+    Skep__Mirror *m = copy_of(&mirror()->base);
+
+    m->sides[1]->hostname = (char *)"a; b";
+    put(&m->base);
+    ck_assert_str_eq(status_problem(&arena, w->store, w->wall_ns, "mirror-unavailable")->command,
+                     "ctl volume failover data --from 'a; b'");
 }
 
 TEST(a_current_copy_on_a_drained_host_still_counts)
@@ -335,7 +350,7 @@ TEST(a_current_copy_on_a_drained_host_still_counts)
     const Skep__Problem *p = status_problem(&arena, w->store, w->wall_ns, "mirror-one-copy");
 
     contains(p->summary, "has two copies");
-    ck_assert_str_eq(p->command, "ctl node update --availability active n1");
+    ck_assert_str_eq(p->command, ""); /* the drain is deliberate */
     power(0, false);
     run_ms(120000);
     ck_assert(writes());
@@ -345,7 +360,8 @@ TEST(a_manager_is_to_become_a_worker_before_its_removal)
 {
     lose_both_copies();
     promote("n0");
-    refused(fail_over(""), "good, demote it, run 'ctl node rm --force n0'");
+    refused(fail_over(""),
+            "good, demote it once another manager exists, run 'ctl node rm --force n0'");
 }
 
 TEST(a_removed_host_with_all_writes_is_asked_for)

@@ -28,35 +28,16 @@ static void change_node(const char *id, const char *assignments)
     ck_assert_int_eq(world_apply(w, w->tx), 0);
 }
 
-#define FOLDER                                                                                     \
-    " task.container.mounts[1].type=BIND task.container.mounts[1].source=/srv "                    \
-    "task.container.mounts[1].target=/srv"
-
-static const struct {
-    const char *fault, *spec;
-    bool alone, drains;
-} unfit[] = {
-    { "fitness.fault=PATH", DATA "data", .drains = true },
-    { "fitness.fault=DISK fitness.symptom.cause=DISK_FULL", DATA "data", .drains = true },
-    { "fitness.fault=DISK fitness.symptom.cause=DISK_HANGS", DATA "data", .drains = false },
-    { "fitness.fault=ENGINE", DATA "data", .drains = false },
-    { "fitness.fault=PATH", DATA "data" FOLDER, .drains = false },
-    { "fitness.fault=PATH", DATA "data", .alone = true },
-};
-
-TEST_LOOP(a_drain_is_advised_only_if_it_can_move_the_data, 0, ARRAY_LEN(unfit))
+TEST(a_drain_of_an_unfit_host_is_only_planned)
 {
-    create("db", unfit[_i].spec);
-    for (size_t i = 1; unfit[_i].alone && i < DISKS_HOSTS; i++)
-        world_node_availability(w, nodes[i], DRAIN);
-    change_node("n0", arena_printf(&texts, "fitness.verdict=NO_TASKS fitness.reason=oops %s",
-                                   unfit[_i].fault));
+    create("db", DATA "data");
+    change_node("n0", "fitness.verdict=NO_TASKS fitness.reason=oops fitness.fault=PATH");
     const Skep__Problem *p = problem("node-unfit");
 
-    contains(p->detail, "Service db has its only copy of data there");
-    ck_assert_str_eq(p->command, unfit[_i].drains ? "ctl node update --availability drain n0" : "");
-    ck_assert_int_eq(p->remedy != NULL, unfit[_i].drains);
-    ck_assert_int_eq(strstr(p->detail, "--availability") != NULL, unfit[_i].drains);
+    contains(p->explanation, "Service db has its only copy of data there");
+    contains(p->explanation, "stops what can run nowhere else");
+    ck_assert_str_eq(p->command, "ctl node update --availability drain --dry-run n0");
+    ck_assert_ptr_null(p->remedy);
 }
 
 /* In the second case the move has not failed yet. */
@@ -69,9 +50,8 @@ TEST_LOOP(the_end_of_a_drain_ends_the_warning_about_its_move, 0, 2)
     run_until(VOLUME_PHASE(COPYING));
     while (_i == 0 && volume("data")->operation != NULL)
         run_ms(WORLD_TICK_MS);
-    if (_i == 0)
-        ck_assert_str_eq(problem("volume-not-moved")->command,
-                         "ctl node update --availability active n0");
+    ck_assert_int_eq(problem("volume-not-moved")->code[0] != '\0', _i == 0);
+    ck_assert_str_eq(problem("volume-not-moved")->command, "");
     world_node_availability(w, "n0", ACTIVE);
     run_ms(5000);
     ck_assert_str_ne(volume("data")->last_move->error, "");

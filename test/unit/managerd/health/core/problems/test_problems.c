@@ -716,6 +716,12 @@ static const struct {
     { .node = "fitness.fault=PATH",
       .text = "m2 is a host",
       .command = "ctl node inspect --pretty m2" },
+    { .node = "fitness.fault=PATH description.hostname=a;b",
+      .text = "a;b is a host",
+      .command = "ctl node inspect --pretty 'a;b'" },
+    { .node = "fitness.fault=PATH description.hostname=m1",
+      .text = "m1 is a host",
+      .command = "ctl node inspect --pretty n2" },
     { .node = "fitness.fault=GATEWAY", .text = "not known", .command = "ctl why web" },
     { "spec.annotations.labels[0].key=com.docker.stack.namespace "
       "spec.annotations.labels[0].value=other",

@@ -45,6 +45,7 @@ static const Skep__Problem *advises(const char *name, const char *code, const ch
     ck_assert_str_eq(p->command, command);
     ck_assert_int_eq(p->remedy != NULL, strstr(command, "rollback") != NULL);
     contains(p->detail, command);
+    ck_assert_int_eq(strstr(p->explanation, "on the present data") != NULL, p->remedy != NULL);
     return p;
 }
 
@@ -156,6 +157,60 @@ TEST_LOOP(an_outage_after_a_release_gets_no_rollback, 0, 2)
 
     contains(p->explanation, "The cause is not known.");
     ck_assert_int_eq(strstr(p->explanation, "soon after revision 3") != NULL, _i);
+}
+
+#define FRONT WEB " depends_on[0].service=db depends_on[1].service=worker"
+
+/* In the second case the database is stopped too. */
+TEST_LOOP(an_unrelated_paused_update_is_the_last_clue_and_gives_no_rollback, 0, 2)
+{
+    protect(false);
+    deploy("db", "db:1", "");
+    deploy("web", "web:1", FRONT);
+    deploy("worker", "crash-1:2", "");
+    Skep__Service db = *world_service(w, "db");
+
+    db.run_state = _i == 0 ? db.run_state : SKEP__RUN_STATE__RUN_STOPPED;
+    store_tx_update(w->tx, &db.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    noise_percent = 100;
+    visit(20);
+    advises("web", "requests-failing", _i == 0 ? "ctl why worker" : "ctl why db");
+}
+
+TEST(the_front_has_the_rollback_of_the_release_that_broke_its_route)
+{
+    deploy("db", "db:1", UPLOADS " https.routes[0]=b.test:80");
+    deploy("web", "web:1", FRONT);
+    ends_as(RELEASE(PASSED), "");
+    send("db", "db:2", UPLOADS " https.routes[0]=b.test:80");
+    visit(3);
+    noise_percent = 100;
+    ends_as(RELEASE(FAILED), "");
+    visit(20);
+    const Skep__Problem *cause = problem("db", "update-failed");
+
+    contains(cause->command, "rollback");
+    advises("web", "requests-failing", cause->command);
+}
+
+TEST(a_pause_does_not_end_the_failures_of_an_idle_site)
+{
+    noise_percent = 100;
+    visit(20);
+    Skep__Service paused = *world_service(w, "web");
+    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
+
+    status.state = SKEP__UPDATE_STATUS__STATE__PAUSED;
+    paused.update_status = &status;
+    store_tx_update(w->tx, &paused.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    traffic_on_event(&traffic, w->store,
+                     &(struct store_event){ .kind = SKEP__KIND__KIND_SERVICE,
+                                            .after = &world_service(w, "web")->base },
+                     w->now_ms);
+    world_run_ms(w, 30 * 1000);
+    ck_assert_ptr_nonnull(problem("web", "requests-failing"));
 }
 
 TEST(a_quiet_site_that_fails_every_request_has_a_problem)

@@ -288,8 +288,8 @@ static const struct {
     const char *stack;
     uint32_t count; /* of the latest entry */
 } between[] = {
-    { TYPE(RELEASE), "shop", 5 }, { TYPE(FAILOVER), "shop", 5 }, { TYPE(MOVE), "", 5 },
-    { TYPE(VERDICT), "", 5 },     { TYPE(ADDRESS), "", 5 },      { TYPE(RELEASE), "blog", 10 },
+    { TYPE(RELEASE), "shop", 5 }, { TYPE(FAILOVER), "shop", 5 }, { TYPE(MOVE), "", 10 },
+    { TYPE(VERDICT), "", 10 },    { TYPE(ADDRESS), "", 10 },     { TYPE(RELEASE), "blog", 10 },
     { TYPE(CRASH), "shop", 10 },  { TYPE(PROBLEM), "", 10 },     { TYPE(TRAFFIC), "", 10 },
 };
 
@@ -306,6 +306,22 @@ TEST_LOOP(a_change_begins_a_new_entry_also_under_the_next_leader, 0, (int)ARRAY_
         pass(5);
     }
     ck_assert_uint_eq(timeline_latest(t, f.s, TYPE(CRASH), "", "web")->count, between[_i].count);
+}
+
+/* The changes belong to no project: a host's, and the service's own release. */
+TEST_LOOP(a_host_s_change_divides_only_failed_requests, 0, 3)
+{
+    const Skep__TimelineEntry__Type type = _i == 0 ? TYPE(FAILED_REQUESTS) : TYPE(CRASH);
+
+    raise_level();
+    for (int i = 0; i < 10; i++) {
+        if (i == 5)
+            timeline_put(t, f.s, _i < 2 ? moment(TYPE(MOVE), "m1") : moment(TYPE(RELEASE), "web"));
+        pass(1);
+        timeline_repeat(t, f.s, moment(type, "web"));
+        pass(5);
+    }
+    ck_assert_uint_eq(timeline_latest(t, f.s, type, "", "web")->count, _i == 1 ? 10 : 5);
 }
 
 TEST(an_entry_keeps_its_first_words_and_a_worse_repeat_has_its_own)

@@ -214,7 +214,7 @@ TEST(a_late_report_makes_neither_a_peak_nor_a_problem)
 TEST(a_task_that_speaks_tls_is_named_and_an_update_ends_that)
 {
     send_from("n1", 12, BY_PROXY(502, NOT_HTTP));
-    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
     pass(11);
     ck_assert(fails());
     ck_assert_str_eq(finding()->summary, "12 of the last 12 requests to https://web.test failed");
@@ -239,6 +239,7 @@ TEST(a_change_ends_the_failures_only_if_the_next_requests_succeed)
 
 TEST_LOOP(three_failures_in_a_row_count_if_they_last, 0, 2)
 {
+    (void)load(1, 5, 0, BY_TASK(500));
     for (unsigned i = 0; i < 3; i++) {
         ck_assert(!traffic_may_fail(&traffic, "s1"));
         send_from("n1", 1, BY_TASK(500));
@@ -409,6 +410,22 @@ TEST_LOOP(a_scanner_s_guesses_count_only_if_a_gateway_fails, 0, 2)
         (void)load(1, 2, 1, r);
     }
     ck_assert(fails() == (_i == 1));
+}
+
+/* A scanner's burst, its slow guesses, and long polls that their clients leave. */
+TEST_LOOP(failures_that_prove_little_are_no_problem_on_a_quiet_site, 0, 3)
+{
+    count(1, (struct proxy_request){ .status = 200, .task_answered = true, .path = "/poll" });
+    (void)report("n1");
+    for (int i = 0; i < 5; i++) {
+        struct proxy_request r = _i < 2 ? BY_TASK(500) : LEFT();
+
+        r.path = _i < 2 ? arena_printf(&f.arena, "/%c.php", 'a' + i) : "/poll";
+        pass(_i == 0 ? 0 : 8);
+        send_from("n1", 1, r);
+    }
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
+    ck_assert(!traffic_may_fail(&traffic, "s1"));
 }
 
 TEST(two_short_bursts_among_rare_failures_are_no_problem)

@@ -1,4 +1,4 @@
-#include "ctl/parse/shell_quote.h"
+#include "common/shell_quote.h"
 
 #include <stdbool.h>
 #include <stdio.h>

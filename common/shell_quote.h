@@ -1,6 +1,6 @@
 /* Quotes a word of a command that a user will paste into a shell. */
-#ifndef SKEP_CTL_PARSE_SHELL_QUOTE_H
-#define SKEP_CTL_PARSE_SHELL_QUOTE_H
+#ifndef SKEP_COMMON_SHELL_QUOTE_H
+#define SKEP_COMMON_SHELL_QUOTE_H
 
 #include "common/arena.h"
 
