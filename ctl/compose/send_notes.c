@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "common/shell_quote.h"
 #include "ctl/compose/checkout.h"
 #include "ctl/compose/stored_file.h"
 #include "ctl/compose/volumes.h"
-#include "common/shell_quote.h"
 #include "ctl/show/consent.h"
 #include "ctl/show/heading.h"
 

@@ -12,9 +12,9 @@
 #include "common/fd.h"
 #include "common/folder.h"
 #include "common/model/bind_rules.h"
+#include "common/shell_quote.h"
 #include "common/text.h"
 #include "ctl/compose/containers.h"
-#include "common/shell_quote.h"
 
 enum { FILE_BYTES_MAX = 1 << 20, COMPARED_MAX = 20, ADVISED_MAX = 5, BLOCK_BYTES = 512 };
 
