@@ -17,16 +17,11 @@ static int print_plan(struct ctl *c, struct dry_run *d, bool as_json)
     if (rc == 0)
         rc = plan_report(d, &report, &e);
     const bool of_node = d->count > 0 && d->writes[0]->kind == SKEP__KIND__KIND_NODE;
-    json_t *one_copy = as_json ? NULL : json_object_get(report, "MirrorWarnings");
 
-    /* Scripts read the text of a node's plan, so they get these lines beside it. */
-    for (size_t i = 0; i < json_array_size(one_copy); i++) {
-        if (of_node && c->out_terminal == NULL)
-            (void)fprintf(c->err, "%s\n", json_string_value(json_array_get(one_copy, i)));
-        else
-            (void)json_array_append(json_object_get(report, "Warnings"),
-                                    json_array_get(one_copy, i));
-    }
+    /* Scripts read the text of a node's plan, so there these lines need a terminal. */
+    if (rc == 0 && !as_json && (!of_node || c->out_terminal != NULL))
+        (void)json_array_extend(json_object_get(report, "Warnings"),
+                                json_object_get(report, "MirrorWarnings"));
     if (rc == 0 && of_node) {
         rc = what_if_warn_of_images(&d->context, d->plan, json_object_get(report, "Warnings"), &e);
         if (rc == 0)

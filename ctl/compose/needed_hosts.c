@@ -44,6 +44,8 @@ struct judge {
 
 static void note(struct judge *j, enum effect effect, const char *name)
 {
+    if (j->leaderless && EFFECT_LOSES_DATA(effect)) /* only a leader fails over */
+        effect = EFFECT_UNREACHABLE;
     strings_add_once(j->q->arena, &j->effects.of[effect], name);
 }
 

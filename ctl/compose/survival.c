@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-enum { NAMES_MAX = 5, LINES_MAX = 8, BRIEF_EFFECTS_MAX = 2 };
+enum { NAMES_MAX = 5, BRIEF_EFFECTS_MAX = 2 };
 
 /* Each follows the names of what it concerns. */
 static const char *const texts[] = {
@@ -31,6 +31,7 @@ struct survival_line {
     struct strings hosts;
     const char *text;
     enum effect worst;
+    bool loses_data; /* which cannot be undone, so a terminal gets it beside the worst line */
 };
 
 static const char *listed(struct arena *a, struct strings names, const char *separator)
@@ -56,8 +57,9 @@ void survival_add(struct survival *s, const char *host, const struct effects *e)
         /* The leader's reason is long, and needless once data is named. */
         const size_t most = i == EFFECT_NO_HOST || s->at_terminal ? BRIEF_EFFECTS_MAX : EFFECT_NONE;
 
-        if (e->of[i].count > 0 && said.count < most)
+        if (e->of[i].count > 0 && (said.count < most || EFFECT_LOSES_DATA(i)))
             strings_add(a, &said, arena_printf(a, "%s%s", listed(a, e->of[i], ", "), texts[i]));
+        line.loses_data |= e->of[i].count > 0 && EFFECT_LOSES_DATA(i);
         line.worst = e->of[i].count > 0 ? MIN(line.worst, i) : line.worst;
         for (size_t k = 0; i <= EFFECT_MINORITY && k < e->of[i].count; k++)
             strings_add(a, &missed, e->of[i].items[k]);
@@ -150,7 +152,7 @@ struct strings survival_lines(const struct survival *s)
         for (size_t i = 0; i < s->line_count; i++) {
             const struct survival_line *l = s->lines[i];
 
-            if (l->worst != e || lines.count == (s->at_terminal ? 1 : LINES_MAX))
+            if (l->worst != e || (s->at_terminal && lines.count > (size_t)l->loses_data))
                 continue;
             worst = worst != NULL ? worst : l;
             strings_add(a, &lines,

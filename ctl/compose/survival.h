@@ -29,6 +29,7 @@ enum effect {
     EFFECT_PAUSE,
     EFFECT_NONE,
 };
+#define EFFECT_LOSES_DATA(e) ((e) == EFFECT_LOSES_WRITES || (e) == EFFECT_STARTS_EMPTY)
 
 /* The services, volumes or paths that each effect of one host's loss concerns. */
 struct effects {

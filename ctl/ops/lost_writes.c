@@ -101,10 +101,11 @@ int lost_writes_fail_over(struct context *c, struct failover_wish wish, Protobuf
     struct objects mirrors = { 0 }, volumes = { 0 };
     int rc = mirror_view_list(c, &mirrors, e);
 
-    if (rc == 0)
-        rc = volume_list(c, &volumes, e);
-    if (rc == 0)
-        rc = volume_send_failover(c, wish, ret, e);
+    if (rc < 0 || (rc = volume_list(c, &volumes, e)) < 0)
+        return rc;
+    rc = volume_send_failover(c, wish, ret, e);
+    if (rc == -ERR_TIMEOUT || rc == -ERR_UNAVAILABLE || rc == -ERR_CANCELED)
+        tell(c, "The failover may have begun", 0, "Then the writes that its copy lacks are lost");
     const Skep__Volume *v = rc == 0 ? ((const Skep__VolumeMoveResponse *)*ret)->volume : NULL;
 
     if (v == NULL || v->holder == NULL)

@@ -5,16 +5,20 @@
 
 #include "ctl/client/log_reader.h"
 
-enum { READ_WAIT_MS = 1000, LINES_READ = 200 };
+enum { READ_WAIT_MS = 1000, LINES_READ = 200, SHORT_NUMBER_MAX = sizeof("500:") - 1 };
 
-/* Repeats of a line differ in their times, ports and process IDs, so digits do not count. */
+/* Repeats of a line differ in their times, ports and process IDs, so long numbers do not count. */
 static char *gist_of(struct arena *a, const char *line)
 {
     char *gist = arena_strdup(a, line), *to = gist;
 
-    for (const char *at = line; *at != '\0'; at++) {
-        if (!isdigit((unsigned char)*at))
-            *to++ = (char)tolower((unsigned char)*at);
+    for (const char *at = line; *at != '\0';) {
+        size_t size = strspn(at, isdigit((unsigned char)*at) ? "0123456789:./-" : "");
+
+        if (size > SHORT_NUMBER_MAX)
+            at += size;
+        else
+            *to++ = (char)tolower((unsigned char)*at++);
     }
     *to = '\0';
     return gist;
@@ -26,14 +30,14 @@ static bool mentions_error(const char *gist)
            strstr(gist, "exception") != NULL || strstr(gist, "panic") != NULL;
 }
 
-/* A shutdown may log many lines after its cause, so errors get up to half of the room. */
+/* A shutdown may log many lines after its cause, so earlier errors get half as much again. */
 static void choose(struct arena *a, const struct strings *all, size_t room, struct strings *lines)
 {
     bool *chosen = arena_array(a, all->count + 1, sizeof(bool));
     struct strings gists = { 0 };
 
-    for (int any = 0; any < 2; any++) {
-        for (size_t i = all->count; i-- > 0 && gists.count < (any ? room : room / 2);) {
+    for (int any = 1; any >= 0; any--) {
+        for (size_t i = all->count; i-- > 0 && gists.count < room + (any ? 0 : room / 2);) {
             const char *gist = gist_of(a, all->items[i]);
 
             if (!(any || mentions_error(gist)) || strings_has(&gists, gist))

@@ -55,7 +55,7 @@ struct why_answer {
     const char *caveat;  /* qualifies the headline of a service that works, or NULL */
     const Skep__Problem *worst, *next; /* of the leader's problems that concern it; may be NULL */
     const Skep__Problem *unheard;      /* says that its tasks may run without their agent */
-    bool mirror_has_problem;
+    bool is_faulty, mirror_has_problem;
 };
 /* Adds a check, and returns its list of details. */
 json_t *why_add(struct why_answer *w, const char *name, enum why_status status, const char *text);

@@ -396,7 +396,9 @@ static void add_problem(struct why_answer *w, const char *check, const Skep__Pro
                problem_explanation(w->a, p, true));
     if (problem_is_fault(p) && (w->worst == NULL || p->severity > w->worst->severity))
         w->worst = p;
-    if (strcmp(p->command, arena_printf(w->a, "ctl why %s", service_name(w->f->service))) != 0)
+    /* A faulty service keeps its own command, and a host's would not cure it. */
+    if (strcmp(p->command, arena_printf(w->a, "ctl why %s", service_name(w->f->service))) != 0 &&
+        !(w->is_faulty && (w->next != NULL || strcmp(p->kind, "node") == 0)))
         w->next = problem_to_follow(w->next, p);
 }
 
@@ -444,11 +446,23 @@ static void add_problems(struct why_answer *w, const Skep__ProblemListResponse *
 
         if (strcmp(p->id, w->f->service->id) != 0)
             continue;
-        add_problem(w, "Problem", p, is_critical(p) && w->status < WHY_FAILED);
+        add_problem(w, "Problem", p, false); /* it may outlast its cause; the checks do not */
         /* Only the leader knows whether a host answers without its agent. */
         if (w->status == WHY_FAILED && strcmp(problem_cause(p), CAUSE_AGENT_SILENT) == 0)
             w->unheard = p;
     }
+    w->is_faulty = w->worst != NULL;
+}
+
+/* A deployer gets no problems of nodes, but can read their records. */
+static void note_host(struct why_answer *w, const Skep__Node *n)
+{
+    const char *fault = n->description != NULL ? n->description->degraded : "";
+
+    if (n->fitness != NULL && n->fitness->fault != HOST_CHECK(NONE) && !n->fitness->recovering)
+        fault = n->fitness->reason;
+    if (fault[0] != '\0' && node_is_ready(n) && (takes_visitors(w->f) || why_runs_on(w->f, n)))
+        w->caveat = arena_printf(w->a, "node %s has a fault: %s", node_name(n), fault);
 }
 
 /* Adds what is no problem: that the mirror is safe, or that a volume is kept off it. */
@@ -589,6 +603,8 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         add_problems(&w, f->problems);
     if (f->problems != NULL && w.status != WHY_STOPPED)
         add_surroundings(&w, &slots);
+    for (size_t i = 0; w.caveat == NULL && i < f->nodes.count; i++)
+        note_host(&w, f->nodes.items[i]->node);
     if (w.status != WHY_STOPPED)
         add_mirror(&w);
     if (f->problems_error != NULL)

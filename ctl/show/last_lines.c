@@ -57,20 +57,22 @@ void last_lines_print(struct ctl *c, const char *task_id)
 void last_lines_advise(struct ctl *c, const struct strings *service_ids)
 {
     const Skep__ProblemListResponse *list = NULL;
-    const Skep__Problem *next = NULL;
+    const Skep__Problem *next = NULL, *any = NULL;
     struct err e = { 0 };
 
     /* A large cluster's list may be from before the failure. */
-    for (int again = 0; again < 2 && next == NULL; again++) {
+    for (int again = 0; again < 2 && any == NULL; again++) {
         if ((again && client_sleep(c->client, LIST_AGE_MS, &e) < 0) ||
             problems_get(ctl_context(c), &list, &e) < 0)
             return;
         for (size_t i = 0; i < list->n_open; i++) {
             if (strings_has(service_ids, list->open[i]->id))
-                next = problem_to_follow(next, list->open[i]);
+                next = problem_to_follow(next, any = list->open[i]);
         }
     }
     (void)fflush(c->out);
     if (next != NULL)
         (void)fprintf(c->err, PROBLEM_NEXT "%s\n", problem_safe(&c->arena, next->command));
+    else if (any != NULL && c->err_terminal != NULL) /* a leader of 0.6.0 gives no commands */
+        (void)fprintf(c->err, PROBLEM_NEXT "ctl why %s\n", problem_safe(&c->arena, any->name));
 }

@@ -6,8 +6,7 @@
 
 /* Writes the task's error and its last log lines to standard error, or why they cannot be read. */
 void last_lines_print(struct ctl *c, const char *task_id);
-/* Writes the command of these services' problems, as `status` and `why` have it, if there is one.
- */
+/* Writes the command of these services' problems. Without one, a terminal gets `ctl why`. */
 void last_lines_advise(struct ctl *c, const struct strings *service_ids);
 
 #endif

@@ -79,9 +79,7 @@ struct stack_mirrors_state stack_mirrors_judge(struct arena *a, const struct sta
             strings_add(a, &s.lines,
                         arena_printf(a, "mirror %s does not exist yet", terminal_line(a, name)));
         else if (safety != MIRROR_SAFE || !s.lacking)
-            strings_add(a, &s.lines,
-                        arena_printf(a, "%s%s", safety == MIRROR_SAFE ? "data on " : "",
-                                     mirror_view_sentence(a, m, &f->view.nodes)));
+            strings_add(a, &s.lines, mirror_view_sentence(a, m, &f->view.nodes));
     }
     return s;
 }

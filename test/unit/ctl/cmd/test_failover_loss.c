@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/message.h"
+#include "ctl/ops/lost_writes.h"
 #include "managerd/model/control.h"
 #include "proto/volume_moves.pb-c.h"
 #include "test/lib/data_situations.h"
@@ -119,4 +120,32 @@ TEST(a_repeated_request_may_find_the_failover_ended)
     answer->volume->operation = NULL;
     answer->volume->n_copies = 0;
     expect(0, answer);
+}
+
+static int lose_answer(void *ctx, const struct client_request *r, ProtobufCMessage **ret,
+                       struct err *e)
+{
+    (void)ctx;
+    (void)r;
+    (void)ret;
+    return err_set(e, ERR_TIMEOUT, "no answer");
+}
+
+TEST(a_failover_without_an_answer_may_have_lost_writes)
+{
+    char text[512] = "";
+    ProtobufCMessage *answer = NULL;
+
+    data_situation_store(&f, &cases[0].situation);
+    data_situation_serve(&f, &manager);
+    struct context c = { .client = fake_client(&manager),
+                         .arena = &f.arena,
+                         .warnings = fmemopen(text, sizeof(text) - 1, "w") };
+    const struct failover_wish wish = { "shop_data", "", false };
+
+    client_divert_writes(c.client, lose_answer, NULL);
+    ck_assert_int_eq(lost_writes_fail_over(&c, wish, &answer, &f.e), -ERR_TIMEOUT);
+    (void)fclose(c.warnings);
+    client_close(c.client);
+    ck_assert_ptr_nonnull(strstr(text, "writes that its copy lacks"));
 }

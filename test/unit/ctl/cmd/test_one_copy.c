@@ -135,12 +135,12 @@ TEST(a_move_says_it_in_its_dry_run_and_at_a_terminal)
     ck_assert(strstr(r.err, AT_ONCE "\n") == r.err && manager.mutations == 1);
 }
 
-TEST(a_drain_says_it_in_its_dry_run_and_at_a_terminal)
+TEST(a_drain_says_it_at_a_terminal_and_in_json)
 {
     data_situation_store(&f, &cases[0].situation);
     make_plan(NULL, "n2");
     RUN("node", "update", "--availability=drain", "--dry-run", "n2");
-    ck_assert(r.status == 0 && strstr(r.out, "copy") == NULL && strstr(r.err, AT_ONCE) == r.err);
+    ck_assert(r.status == 0 && strstr(r.out, "copy") == NULL && r.err[0] == '\0');
     RUN("node", "update", "--availability=drain", "--dry-run", "--format=json", "n2");
     ck_assert_ptr_nonnull(strstr(r.out, "\"MirrorWarnings\":[\"" AT_ONCE));
     RUN("node", "update", "--availability=drain", "n2");

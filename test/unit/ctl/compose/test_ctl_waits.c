@@ -238,6 +238,25 @@ TEST_LOOP(a_paused_update_ends_with_the_leaders_one_command, 0, 4)
     ck_assert_msg(strstr(end.text, "ctl ") == NULL, "%s", end.text);
 }
 
+TEST(a_problem_without_a_command_leads_to_why)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation s = { WITH(AS_SERVER, 1, CRASHED(1)), U(PAUSED) };
+
+    problems = MESSAGE_NEW(&a, problem_list_response);
+    spec_set_all(&problems->base, &a, "open[0].name=web open[0].detail=paused"); /* as in 0.6.0 */
+    problems->open[0]->id = situation_build(&a, &s)->service->id;
+    const struct ending piped = wait_in(&s, UP_WAIT);
+
+    ck_assert_ptr_null(strstr(piped.text, "Next:"));
+    at_terminal = true;
+    const struct ending end = wait_in(&s, UP_WAIT);
+
+    at_terminal = false;
+    problems = NULL;
+    ck_assert_msg(strstr(end.text, "Next: ctl why web\nservice ") != NULL, "%s", end.text);
+}
+
 static void log_line(struct arena *a, const char *line)
 {
     Skep__LogMessage *m = MESSAGE_NEW(a, log_message);
@@ -254,7 +273,7 @@ TEST(a_failed_task_shows_each_error_once_and_the_one_before_its_shutdown)
     logs = MESSAGE_NEW(&a, logs_read_response);
     logs->done = true;
     for (int i = 1; i <= 12; i++) {
-        log_line(&a, arena_printf(&a, "[20:05:%02d pid %d] Fatal: no table", i, 7 * i));
+        log_line(&a, arena_printf(&a, "[20:05:%02d pid %d] Fatal: no table", i, 70000 + i));
         log_line(&a, "#0 index.php");
     }
     const struct ending repeats = wait_in(&s, UP);
@@ -266,11 +285,32 @@ TEST(a_failed_task_shows_each_error_once_and_the_one_before_its_shutdown)
     logs = NULL;
     ck_assert_msg(
         strstr(repeats.text,
-               "exit 1\n  | [20:05:12 pid 84] Fatal: no table\n  | #0 index.php\nservice") != NULL,
+               "exit 1\n  | [20:05:12 pid 70012] Fatal: no table\n  | #0 index.php\nservice") !=
+            NULL,
         "%s", repeats.text);
-    ck_assert_msg(strstr(shutdown.text, "no table\n  | stopping h\n") != NULL &&
+    ck_assert_msg(strstr(shutdown.text, "no table\n  | stopping g\n") != NULL &&
                       strstr(shutdown.text, "stopping z\nservice") != NULL,
                   "%s", shutdown.text);
+}
+
+TEST(neither_another_status_nor_earlier_errors_hide_one_of_the_last_lines)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct situation s = { WITH(AS_SERVER, 1, CRASHES(3)) };
+
+    logs = MESSAGE_NEW(&a, logs_read_response);
+    logs->done = true;
+    for (int letter = 'a'; letter <= 'z'; letter++)
+        log_line(&a, arena_printf(&a, "error_log %c", letter));
+    log_line(&a, "GET /health 500");
+    log_line(&a, "GET /health 200");
+    for (int letter = 'a'; letter <= 'r'; letter++)
+        log_line(&a, arena_printf(&a, "stopping %c", letter));
+    const struct ending end = wait_in(&s, UP);
+
+    logs = NULL;
+    ck_assert_msg(strstr(end.text, "z\n  | GET /health 500\n  | GET /health 200\n") != NULL, "%s",
+                  end.text);
 }
 
 /* _i == 1: the task's image has a health check, which the task has passed. */

@@ -1,6 +1,7 @@
 /* Which hosts a project cannot lose, from the leader's plans as a deployer gets them. */
 #include "common/model/compose_rules.h"
 #include "ctl/compose/needed_hosts.h"
+#include "ctl/compose/survival.h"
 #include "managerd/plans/core/dry_run.h"
 #include "test/lib/disks_rig.h"
 #include "test/lib/store_objects.h"
@@ -138,10 +139,38 @@ TEST(only_hosts_whose_services_would_wait_are_named)
     add("shell", "db", ON "n2");
     add("queue", "queue", DATA "messages" ON "n1");
     ck_assert_str_eq(describe(true), "Project app cannot lose n0 (db) or n1 (queue).");
-    ck_assert_str_eq(shown, "If n0 fails, db will be down; volume rows will be out of reach. See "
-                            "'ctl node what-if n0', and the same for n1, n3.");
+    ck_assert_str_eq(shown, "If n0 fails, db will be down; volume rows will be out of reach. If "
+                            "n3 fails, volume copied will lose the writes since the last standby "
+                            "copy. See 'ctl node what-if n0', and the same for n1, n3.");
     contains(piped, "If n1 fails, queue will be down; volume messages will be out of reach.\n");
     contains(describe(false), "It is not known which hosts project app cannot lose");
+}
+
+TEST(no_write_is_lost_where_no_leader_fails_over)
+{
+    add("copied", "copied", DATA "copied volume_standby=5s" FAILOVER ON "n3");
+    managers = 8;
+    (void)describe(true);
+    contains(piped, "volume copied will be out of reach");
+    ck_assert_ptr_null(strstr(piped, "lose the writes"));
+}
+
+TEST_LOOP(a_loss_of_data_is_not_crowded_out, 0, 2)
+{
+    struct survival s = { .arena = &arena, .project = "app", .at_terminal = _i == 0 };
+
+    for (int i = 0; i < 10; i++) {
+        struct effects e = { 0 };
+
+        strings_add(&arena, &e.of[EFFECT_DOWN], arena_printf(&arena, "s%d", i));
+        strings_add(&arena, &e.of[EFFECT_UNREACHABLE], "rows");
+        if (i == 9)
+            strings_add(&arena, &e.of[EFFECT_STARTS_EMPTY], "uploads");
+        survival_add(&s, arena_printf(&arena, "n%d", i), &e);
+    }
+    const struct strings lines = survival_lines(&s);
+
+    contains(strings_join(&arena, &lines, " "), "uploads will stay behind");
 }
 
 TEST(a_majority_of_siblings_has_to_remain)

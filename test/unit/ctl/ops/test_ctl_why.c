@@ -234,7 +234,8 @@ TEST(the_leaders_problems_of_the_service_are_shown)
     spec_set_all(&list.base, &fx.arena, "open[0].kind=service open[0].severity=WARNING");
     expect("ok", "web works: 1 task runs, but service web crashed");
     list.open[0]->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
-    expect("failed", "web has a problem: service web crashed");
+    /* A problem may outlast its cause, and the checks have seen the present. */
+    expect("ok", "web may have a problem: 1 task runs, but service web crashed");
     list.n_open = 0;
     list.frozen = true;
     expect("waiting", "state is frozen");
@@ -287,6 +288,24 @@ TEST(the_one_command_is_the_leaders)
     spec_set_all(&list->base, &fx.arena,
                  "open[1].command=back open[1].remedy.method=METHOD_NODE_UPDATE");
     expect("ok", "\"Command\":\"back\"");
+}
+
+TEST(a_faulty_service_gets_no_command_of_a_host_and_keeps_its_own)
+{
+    Skep__ProblemListResponse *list = leader_lists(
+        "open[0].kind=node open[0].id=w1 open[0].code=node-unfit open[0].command=drain "
+        "open[0].remedy.method=METHOD_NODE_UPDATE open[1].id=web open[1].severity=WARNING");
+
+    (void)add_task(1, S(RUNNING), "");
+    (void)add_task(2, S(PENDING), "waiting for service db to start, but db has failed");
+    web->spec->replicated->replicas = 2;
+    list->open[1]->command = (char *)"ctl why web";
+    expect("failed", "\"Command\":\"\"");
+    spec_set_all(&list->base, &fx.arena,
+                 "open[0].kind=service open[0].id=db open[0].name=db open[0].command=back");
+    expect("failed", "\"Command\":\"back\"");
+    list->open[1]->command = (char *)"logs";
+    expect("failed", "\"Command\":\"logs\"");
 }
 
 TEST(the_problem_of_an_awaited_service_is_shown)
@@ -413,6 +432,24 @@ TEST(a_host_matters_if_it_has_the_tasks_or_takes_the_visitors)
     expect("ok", "web may have a problem: 1 task runs, but node w1 limps");
     spec_set(&list->base, &fx.arena, "open[0].code=path-failing");
     expect("ok", "web works: 1 task runs\""); /* it is in no network */
+}
+
+TEST(a_deployer_learns_of_a_hosts_fault_from_its_record)
+{
+    Skep__Node *w2 = add_node("w2");
+
+    (void)add_task(1, S(RUNNING), "");
+    spec_set(&w2->base, &fx.arena, "fitness.reason=nftables");
+    w2->fitness->fault = HOST_CHECK(ENGINE);
+    expect("ok", "web works: 1 task runs\"");
+    publish();
+    expect("ok", "1 task runs, but node w2 has a fault: nftables");
+    (void)leader_lists("services=1");
+    expect("ok", "1 task runs, but node w2 has a fault: nftables");
+    w2->fitness->recovering = true;
+    expect("ok", "web works: 1 task runs\"");
+    spec_set(&w1->base, &fx.arena, "description.degraded=ipvs");
+    expect("ok", "1 task runs, but node w1 has a fault: ipvs");
 }
 
 static void join_network(void)

@@ -263,8 +263,8 @@ static const struct {
     const char *volume, *second, *says;
     bool lacking, moving, failed;
 } states[] = {
-    { "volume.mirror_id=m", "READY", "data on mirror p would survive the loss of a host", false,
-      false, false },
+    { "volume.mirror_id=m", "READY", "mirror p would survive the loss of a host", false, false,
+      false },
     { "volume.mirror_id=m", "DISCONNECTED", "has only one copy: node n2", false, false, false },
     { "volume.mirror_id=m", "DOWN", "has only one copy: node n2 is down", false, false, false },
     { MOVE, "READY", "p_v is not mirrored until it has moved", true, true, false },
@@ -293,6 +293,7 @@ TEST_LOOP(only_data_on_two_hosts_is_called_safe, 0, ARRAY_LEN(states))
 
     ck_assert_uint_eq(s.lines.count, 1);
     assert_has(s.lines.items[0], states[_i].says);
+    ck_assert_ptr_null(strstr(s.lines.items[0], "data on")); /* scripts get the words of 0.6.0 */
     ck_assert(s.lacking == states[_i].lacking && s.moving == states[_i].moving);
     ck_assert((s.error != NULL) == states[_i].failed);
     spec_set_all(&f.view.mirrors.items[0]->base, &c.arena,
