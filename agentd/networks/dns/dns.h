@@ -72,9 +72,4 @@ bool dns_listening(const struct dns *d, const char *network_id);
  * until the next call. */
 size_t dns_host_options(struct dns *d, const char *ret[DNS_OPTIONS_MAX]);
 
-struct dns_stats {
-    uint64_t queries, answered, forwarded, refused, malformed, dropped;
-};
-void dns_stats(const struct dns *d, struct dns_stats *ret);
-
 #endif

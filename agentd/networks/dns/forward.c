@@ -60,9 +60,8 @@ static void reply(struct forward *f, const uint8_t *message, size_t size)
     struct client *c = f->client;
 
     if (c == NULL) {
-        if (sendto(f->listener->udp, message, size, MSG_DONTWAIT, &f->from.any,
-                   address_bytes(&f->from)) < 0)
-            d->stats.dropped++;
+        (void)sendto(f->listener->udp, message, size, MSG_DONTWAIT, &f->from.any,
+                     address_bytes(&f->from)); /* clients ask again */
         forward_cancel(f);
         return;
     }
@@ -448,10 +447,8 @@ bool forward_start(struct dns *d, const struct forward_origin *o, const struct d
     /* The engine resolves external names too, but not for a container whose local networks are all
      * internal. So the other servers follow when it fails. */
     f->at_engine = f->asker.asks_engine && !came_back(d, q);
-    if ((f->at_engine && ask(f)) || attempt(f)) {
-        d->stats.forwarded++;
+    if ((f->at_engine && ask(f)) || attempt(f))
         return true;
-    }
     bool hidden = hides_failure(f);
 
     forward_cancel(f);

@@ -148,7 +148,6 @@ struct dns {
     struct loop *loop;
     const struct tables *tables;
     struct prng random;
-    struct dns_stats stats;
     struct dns_network *networks;
     struct forward *forwards;
     size_t forward_count;

@@ -52,10 +52,9 @@ union address address_of(const struct ip *ip, uint16_t port)
 
 /* ---- a query ---- */
 
-static enum verdict refuse(struct dns *d, const struct dns_query *q, enum dns_rcode rcode,
-                           uint8_t *answer, size_t *ret_size)
+static enum verdict refuse(const struct dns_query *q, enum dns_rcode rcode, uint8_t *answer,
+                           size_t *ret_size)
 {
-    d->stats.refused++;
     *ret_size = dns_encode_refusal(answer, DNS_UDP_BYTES_MIN, q, rcode);
     return VERDICT_REPLY;
 }
@@ -65,15 +64,10 @@ enum verdict dns_handle(struct dns *d, const struct incoming *in, struct dns_que
 {
     int rcode = dns_decode_query(in->bytes, in->size, ret_query);
 
-    d->stats.queries++;
-    if (rcode == DNS_DROP) {
-        d->stats.malformed++;
+    if (rcode == DNS_DROP)
         return VERDICT_DROP;
-    }
-    if (rcode != DNS_NOERROR) {
-        d->stats.malformed += rcode == DNS_FORMERR;
-        return refuse(d, ret_query, (enum dns_rcode)rcode, answer, ret_size);
-    }
+    if (rcode != DNS_NOERROR)
+        return refuse(ret_query, (enum dns_rcode)rcode, answer, ret_size);
     struct answer_request r = { .query = ret_query,
                                 .tables = d->tables,
                                 .network_id = in->listener->network->id,
@@ -83,7 +77,6 @@ enum verdict dns_handle(struct dns *d, const struct incoming *in, struct dns_que
 
     if (answer_query(&r, answer, answer_max, ret_size) == ANSWER_FORWARD)
         return VERDICT_FORWARD;
-    d->stats.answered++;
     return VERDICT_REPLY;
 }
 
@@ -123,12 +116,9 @@ static void send_answers(struct dns *d, int fd, unsigned count)
         }
         if (errno == EINTR)
             continue;
-        if (errno == EAGAIN || errno == ENOBUFS) {
-            d->stats.dropped += count - done;
+        if (errno == EAGAIN || errno == ENOBUFS)
             return;
-        }
-        d->stats.dropped++; /* this answer cannot be sent: no route, or a bad address */
-        done++;
+        done++; /* this answer cannot be sent: no route, or a bad address */
     }
 }
 
@@ -169,11 +159,8 @@ static void handle_datagram(struct dns *d, struct listener *l, unsigned i, unsig
     struct dns_query q;
     size_t size;
 
-    if ((b->in[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) {
-        d->stats.queries++;
-        d->stats.malformed++;
+    if ((b->in[i].msg_hdr.msg_flags & MSG_TRUNC) != 0)
         return;
-    }
     enum verdict v = dns_handle(d, &in, &q, b->answers[i], sizeof(b->answers[i]), &size);
 
     if (v == VERDICT_FORWARD) {
@@ -181,13 +168,11 @@ static void handle_datagram(struct dns *d, struct listener *l, unsigned i, unsig
 
         if (forward_start(d, &o, &q))
             return;
-        v = refuse(d, &q, DNS_SERVFAIL, b->answers[i], &size);
+        v = refuse(&q, DNS_SERVFAIL, b->answers[i], &size);
     }
     if (v != VERDICT_REPLY)
         return;
-    if (dns_rcode_of(b->answers[i]) == DNS_SERVFAIL && should_ask_again(l, &b->from[i]))
-        d->stats.dropped++;
-    else
+    if (dns_rcode_of(b->answers[i]) != DNS_SERVFAIL || !should_ask_again(l, &b->from[i]))
         queue_answer(b, answers, i, size);
 }
 
@@ -513,9 +498,4 @@ void dns_free(struct dns *d)
     free(d->resolvers.host.path);
     free(d->resolvers.engine.path);
     free(d);
-}
-
-void dns_stats(const struct dns *d, struct dns_stats *ret)
-{
-    *ret = d->stats;
 }

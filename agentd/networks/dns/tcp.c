@@ -125,7 +125,6 @@ static int handle_query(struct client *c, size_t size)
     if (v == VERDICT_FORWARD) {
         if (forward_start(d, &o, &q))
             return 0;
-        d->stats.refused++;
         answer_size = dns_encode_refusal(d->message, sizeof(d->message), &q, DNS_SERVFAIL);
     }
     return send_message(c, d->message, answer_size);
@@ -256,11 +255,9 @@ void listener_on_tcp(void *ctx, int fd, uint32_t events)
             return;
         struct ip source = ip_of_address(&from);
 
-        if (has_room(l->network, &source)) {
+        if (has_room(l->network, &source))
             client_new(l, client, &from);
-        } else {
-            d->stats.dropped++;
+        else
             (void)close(client);
-        }
     }
 }

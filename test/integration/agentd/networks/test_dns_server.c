@@ -271,7 +271,6 @@ TEST(nonsense_is_refused_or_dropped)
     uint8_t m[DNS_TEXT_QUERY_MAX];
     struct dns_text_query q = { .name = "web" };
     size_t size = dns_text_query(m, &q);
-    struct dns_stats s;
 
     ck_assert_int_eq(send(fd, "", 0, 0), 0);
     ck_assert_int_eq(send(fd, m, 11, 0), 11);
@@ -285,10 +284,6 @@ TEST(nonsense_is_refused_or_dropped)
     ck_assert_str_eq(receive(fd, 0), "NOTIMP");
     close(fd);
     ck_assert_str_eq(ask("web"), "NOERROR aa A 5 10.0.1.2");
-    dns_stats(d, &s);
-    ck_assert_uint_eq(s.queries, 6);
-    ck_assert_uint_eq(s.malformed, 4);
-    ck_assert_uint_eq(s.answered, 1);
 }
 
 static void apply_many(int count)
@@ -527,7 +522,6 @@ TEST(questions_under_way_are_bounded)
 {
     enum { COUNT = FORWARDS_SOURCE_MAX + 30 };
     int fd = client_open(r1, "10.0.1.5", SOCK_DGRAM), refused = 0;
-    struct dns_stats s;
 
     for (uint16_t i = 1; i <= COUNT; i++) {
         send_query(fd, (struct dns_text_query){ .name = "silent.example", .id = i });
@@ -538,9 +532,6 @@ TEST(questions_under_way_are_bounded)
     for (uint8_t m[512]; recv(fd, m, sizeof(m), 0) > 0; refused++)
         ck_assert_int_eq(m[3] & 15, DNS_SERVFAIL);
     ck_assert_int_eq(refused, 30);
-    dns_stats(d, &s);
-    ck_assert_uint_eq(s.forwarded, FORWARDS_SOURCE_MAX);
-    ck_assert_uint_eq(s.refused, 30);
     struct dns_text_query q = { .name = "example.com" };
     ck_assert_str_eq(ask_full(r1, "10.0.1.6", q), "NOERROR A 60 192.0.2.80");
     close(fd);
