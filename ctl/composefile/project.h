@@ -51,7 +51,6 @@ struct project_bind {
     const struct member *from; /* for messages: from->at has file and line */
     const char *target;
     bool read_only;
-    bool in_project; /* the source is the project's folder or lies below it, lexically */
     /* Changeable: */
     const char *source; /* absolute */
     bool create;        /* bind.create_host_path, which the short form implies */

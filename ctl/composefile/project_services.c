@@ -143,7 +143,6 @@ static void describe_mounts(struct loader *l, const struct project *p, struct pr
                 .from = &mounts->members[i],
                 .target = value_get_text(mount, "target"),
                 .read_only = value_is(mount, "read_only", "true"),
-                .in_project = path_is_within(parse_absolute_path(l->arena, "/", source), p->dir),
                 .source = source,
                 .create = bind != NULL && !value_is(bind, "create_host_path", "false"),
             };

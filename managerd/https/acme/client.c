@@ -87,7 +87,6 @@ static void take_answer(struct acme_client *c, CURL *curl, const struct buf *bod
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &c->status);
     (void)curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after_s);
     c->retry_after_s = retry_after_s;
-    c->location = header_of(c, curl, "Location");
     c->nonce = header_of(c, curl, "Replay-Nonce");
     c->body = arena_strdup(c->arena, buf_str(body));
     c->json = json_loads(c->body, 0, NULL);

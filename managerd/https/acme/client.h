@@ -18,7 +18,7 @@ struct acme_client {
 
     /* These describe the last answer. */
     long status; /* 0: there was none, or it was too long */
-    const char *body, *location;
+    const char *body;
     json_t *json; /* NULL unless the body is JSON */
     int64_t retry_after_s;
 

@@ -275,7 +275,7 @@ TEST(commands_change_images_and_binds)
 
     ck_assert_str_eq(web->image, "shop-web");
     ck_assert_str_eq(web->build->context, project.dir);
-    ck_assert(web->binds[0].in_project && web->binds[0].read_only && !web->binds[1].in_project);
+    ck_assert(web->binds[0].read_only);
     web->image = "built:1";
     web->binds[0].omit = true;
     web->binds[1].source = "/moved";
