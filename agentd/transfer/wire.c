@@ -12,6 +12,7 @@
 
 #include "common/backoff.h"
 #include "common/clock.h"
+#include "common/tcp.h"
 
 enum {
     RECEIVE_BYTES = 128 << 10,
@@ -101,13 +102,6 @@ static int converse(struct transfer_stream *s, uint8_t *ret, size_t size, uint64
     return err_set(e, ERR_UNAVAILABLE, "it closed the connection");
 }
 
-static void set_no_delay(int fd)
-{
-    const int on = 1;
-
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); /* only affects speed */
-}
-
 static int connect_tcp(struct transfer_stream *s, uint64_t until_ms, struct err *e)
 {
     int failure = 0;
@@ -116,7 +110,7 @@ static int connect_tcp(struct transfer_stream *s, uint64_t until_ms, struct err 
     s->wire_fd = socket(s->address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (s->wire_fd < 0)
         return err_errno(e, errno, "socket");
-    set_no_delay(s->wire_fd);
+    tcp_set(s->wire_fd, TCP_NODELAY, 1);
     if (connect(s->wire_fd, &s->address.any, sizeof(s->address)) < 0 && errno != EINPROGRESS)
         return err_errno(e, errno, "connect");
     int rc = wait_for(s, POLLOUT, until_ms, e);
@@ -175,7 +169,7 @@ int wire_answer(struct transfer_stream *s, struct err *e)
 {
     struct hello hello = { 0 };
 
-    set_no_delay(s->wire_fd);
+    tcp_set(s->wire_fd, TCP_NODELAY, 1);
     s->conn = tls_conn_new(s->tls, true, "");
     int rc = converse(s, (uint8_t *)&hello, sizeof(hello), clock_now_ms() + SETUP_MS_MAX, e);
     if (rc < 0)

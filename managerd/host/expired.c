@@ -7,6 +7,7 @@
 #include "managerd/host/core/ca/expired.h"
 #include "managerd/host/internal.h"
 #include "managerd/host/local/bootstrap.h"
+#include "managerd/host/swarm.h"
 #include "proto/ca.pb-c.h"
 
 #define MINUTE_NS (60LL * 1000000000)
@@ -87,18 +88,13 @@ static int renew_own(struct host *host, const struct store *disk, const struct b
                      struct err *e)
 {
     const Skep__Node *node = store_node(disk, o->node.s);
-    struct identity *id = NULL;
 
     if (node == NULL || node->role != SKEP__NODE_ROLE__ROLE_MANAGER)
         return err_set(e, ERR_PRECONDITION,
                        "this node was demoted or removed; run 'ctl swarm renew' on a manager");
     int rc = bootstrap_renew_from(disk, o, e);
 
-    if (rc == 0)
-        rc = identity_load(host->state_dir, &id, e);
-    if (rc == 0)
-        host_set_identity(host, id);
-    return rc;
+    return rc < 0 ? rc : swarm_load_identity(host, e);
 }
 
 /* Reads the store from the disk, for which Raft has to stop, and starts with a valid certificate.

@@ -334,15 +334,6 @@ static int issue(struct run *r, struct err *e)
 
 /* ---- the result ---- */
 
-static char *quote(struct arena *a, const char *text, size_t size)
-{
-    char *copy =
-        arena_printf(a, "%.*s", (int)utf8_head(text, MIN(size, (size_t)QUOTE_BYTES_MAX)), text);
-
-    utf8_clean(copy);
-    return copy;
-}
-
 /* Returns the CA's own words, or NULL. */
 static const char *refusal_of(const struct run *r)
 {
@@ -354,7 +345,7 @@ static const char *refusal_of(const struct run *r)
         json_string_value(json_object_get(inner != NULL ? inner : answer, "detail"));
 
     if (detail != NULL)
-        detail = quote(r->arena, detail, strlen(detail));
+        detail = utf8_clean_head(r->arena, detail, QUOTE_BYTES_MAX);
     json_decref(answer);
     return detail;
 }
@@ -376,7 +367,8 @@ static struct order_result explain(const struct run *r, enum order_outcome outco
         words = refusal;
     } else if (transport != NULL) {
         what = "the leader cannot reach the certificate authority";
-        words = quote(r->arena, transport, strcspn(transport, "\n"));
+        words = utf8_clean_head(r->arena, transport,
+                                MIN(strcspn(transport, "\n"), (size_t)QUOTE_BYTES_MAX));
     } else if (r->hook_failed) {
         what = "the DNS hook has failed";
         if (buf_read_file(&log, path_of(r, "hook.log"), NULL) == 0)

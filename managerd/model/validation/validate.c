@@ -392,10 +392,7 @@ int control_validate_node(const Skep__NodeSpec *in, struct arena *a, Skep__NodeS
         return rc;
     Skep__NodeSpec *spec = (Skep__NodeSpec *)m;
 
-    if (spec->annotations == NULL) {
-        spec->annotations = MESSAGE_NEW(a, annotations);
-    }
-    defaults_sort_map(spec->annotations->labels, spec->annotations->n_labels);
+    spec->annotations = validate_complete_annotations(spec->annotations, a);
     if (spec->annotations->name[0] != '\0')
         rc = validate_name("annotations", spec->annotations->name, e);
     if (rc == 0)

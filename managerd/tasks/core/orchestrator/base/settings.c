@@ -49,11 +49,7 @@ static bool has_host_port(const Skep__EndpointSpec *ep, const Skep__PortConfig *
 
 bool settings_may_collide(const Skep__ServiceSpec *spec)
 {
-    const Skep__Resources *r =
-        spec->task->resources != NULL ? spec->task->resources->reservations : NULL;
-
-    return has_host_port(spec->endpoint, NULL) ||
-           (r != NULL && (r->nano_cpus > 0 || r->memory_bytes > 0 || r->n_generic > 0));
+    return has_host_port(spec->endpoint, NULL) || service_reserves(spec);
 }
 
 bool settings_share_host_port(const Skep__EndpointSpec *a, const Skep__EndpointSpec *b)

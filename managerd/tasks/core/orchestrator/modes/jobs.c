@@ -41,15 +41,6 @@ static void hide_old(struct pass *p, struct slot *s, size_t limit)
     s->task_count = current;
 }
 
-static bool slot_completed(const struct slot *s)
-{
-    for (size_t i = 0; i < s->task_count; i++) {
-        if (s->tasks[i]->status->state == SKEP__TASK_STATE__TASK_COMPLETE)
-            return true;
-    }
-    return false;
-}
-
 /* Completed once is enough, also when another task was already on its way: the node of the first
  * was thought to be lost. */
 static void stop_others(struct pass *p, struct slot *s)
@@ -79,7 +70,7 @@ static size_t tend_slots(struct pass *p)
 
         hide_old(p, s, s->number < total ? limit : 0);
         slot_judge(p, s);
-        if (slot_completed(s)) {
+        if (slot_completed_task(s) != NULL) {
             stop_others(p, s);
             continue;
         }
@@ -134,7 +125,7 @@ static void give_up(struct pass *p, struct slot *s)
 
 static void tend_node(struct pass *p, struct slot *s, const Skep__Node *node)
 {
-    if (slot_completed(s))
+    if (slot_completed_task(s) != NULL)
         stop_others(p, s);
     else if ((s->unreachable != NULL || (s->clean != NULL && drain_keeps(p, s->clean))) &&
              service_fits_node(p, node))

@@ -54,6 +54,7 @@ void timetable_advance(struct pass *p, Skep__ScheduleStatus *status);
 
 /* Takes the place of the mode's pass for a service with a schedule, also while it is stopped. */
 void runs_pass(struct pass *p);
+const Skep__Task *slot_completed_task(const struct slot *s); /* or NULL */
 
 /* ---- stopped.c ---- */
 

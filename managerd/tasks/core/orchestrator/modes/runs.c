@@ -87,7 +87,7 @@ static void end_run(struct pass *p, Skep__ScheduleRun *run, Skep__ScheduleRun__S
         run->exit_code = last->status->container->exit_code;
 }
 
-static const Skep__Task *completed_task(const struct slot *s)
+const Skep__Task *slot_completed_task(const struct slot *s)
 {
     for (size_t i = 0; i < s->task_count; i++) {
         if (s->tasks[i]->status->state == SKEP__TASK_STATE__TASK_COMPLETE)
@@ -124,7 +124,7 @@ static void correct_run(struct pass *p, struct slot *s)
 
 static void tend_run(struct pass *p, Skep__ScheduleRun *run, struct slot *s, int64_t deadline)
 {
-    const Skep__Task *completed = completed_task(s);
+    const Skep__Task *completed = slot_completed_task(s);
 
     if (completed != NULL)
         end_run(p, run, SKEP__SCHEDULE_RUN__STATE__SUCCEEDED, completed);
