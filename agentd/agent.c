@@ -1,9 +1,7 @@
 /* Starts and stops the agent. parts.c lists its parts. */
 #include "agentd/agent.h"
 
-#include <errno.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "agentd/engine/docker/engine.h"
 #include "agentd/entrance/entrance.h"

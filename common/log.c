@@ -1,6 +1,5 @@
 #include "common/log.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>

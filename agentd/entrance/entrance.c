@@ -3,7 +3,6 @@
 #include <linux/netlink.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agentd/entrance/addresses.h"
@@ -13,7 +12,6 @@
 #include "agentd/networks/networks.h"
 #include "agentd/part/part.h"
 #include "common/log.h"
-#include "common/message.h"
 #include "common/model/floating_move.h"
 #include "common/model/subnet_edge.h"
 

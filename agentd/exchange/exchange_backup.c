@@ -10,7 +10,6 @@
 #include "agentd/exchange/internal.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/epoll.h>

@@ -1,6 +1,5 @@
 /* Examines the blocks that a verification has marked. It reads the loop devices directly, because
  * DRBD writes past their caches. */
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/assert.h"
-#include "common/json_member.h"
 #include "common/text.h"
 #include "common/tls/crypto.h"
 

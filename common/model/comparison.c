@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/message.h"
 #include "common/text.h"
 
 enum { FILES_MAX = 3, TEXT_BYTES_MAX = 160 };

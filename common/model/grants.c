@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/message.h"
 #include "common/text_list.h"
 
 struct grant_list grant_list(const Skep__Grants *g, enum grant kind)

@@ -1,7 +1,6 @@
 /* Implements the RPC client: one connection, kept up while it is wanted, and the calls on it. */
 #include "common/rpc/rpc_client.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,8 +5,6 @@
  * unpacked into one block of that size. */
 #include "common/rpc/rpc.h"
 
-#include <stdlib.h>
-
 #include "common/assert.h"
 #include "common/utf8.h"
 

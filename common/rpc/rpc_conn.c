@@ -1,6 +1,5 @@
 #include "common/rpc/rpc_conn.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"

@@ -7,7 +7,6 @@
 #include "common/model/node.h"
 #include "common/text.h"
 #include "ctl/client/role.h"
-#include "ctl/parse/parse.h"
 #include "ctl/model/kinds.h"
 
 static void note_read(struct context *c, Skep__Kind kind)

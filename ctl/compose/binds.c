@@ -7,7 +7,6 @@
 #include "common/text.h"
 #include "ctl/compose/bind_home.h"
 #include "ctl/compose/checkout.h"
-#include "ctl/compose/deployed.h"
 #include "ctl/show/heading.h"
 
 /* ---- other checkouts ---- */

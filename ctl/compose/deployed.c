@@ -8,7 +8,6 @@
 #include "common/fd.h"
 #include "common/model/service.h"
 #include "common/text.h"
-#include "ctl/compose/binds.h"
 #include "ctl/ops/when.h"
 #include "ctl/stack/objects.h"
 

@@ -6,7 +6,6 @@
 #include "common/model/task.h"
 #include "ctl/compose/volumes.h"
 #include "ctl/compose/wait.h"
-#include "ctl/ops/service.h"
 
 void edit_put_off(struct stored *it, const char *why)
 {

@@ -2,7 +2,6 @@
 #include "ctl/composefile/project_internal.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -2,7 +2,6 @@
  * from the services that have nothing to put there. */
 #include <string.h>
 
-#include "common/message.h"
 #include "common/text.h"
 #include "ctl/composefile/reader.h"
 #include "ctl/composefile/stack.h"

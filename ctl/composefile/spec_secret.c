@@ -1,5 +1,4 @@
 /* Converts the top-level secrets and configs of a compose file. */
-#include <string.h>
 
 #include "common/buf.h"
 #include "ctl/parse/parse.h"

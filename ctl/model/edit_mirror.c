@@ -2,7 +2,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/message.h"
 #include "ctl/model/edit.h"
 #include "ctl/model/specs.h"
 

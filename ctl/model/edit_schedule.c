@@ -1,5 +1,4 @@
 /* Applies --schedule and the options that belong to it. */
-#include <string.h>
 
 #include "ctl/model/edit.h"
 

@@ -1,7 +1,6 @@
 #include "ctl/model/kinds.h"
 
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "ctl/model/specs.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <termios.h>
-#include <unistd.h>
 
 #include "common/model/encryption.h"
 #include "common/model/level.h"

@@ -5,7 +5,6 @@
 #include "common/text.h"
 #include "ctl/json/json.h"
 #include "ctl/ops/filter.h"
-#include "ctl/parse/parse.h"
 
 static bool read_parts(const Skep__Object *o, const struct kind_row *k, struct object_parts *ret)
 {

@@ -1,8 +1,6 @@
 #include "ctl/ops/protection.h"
 
-#include "common/message.h"
 #include "common/model/level.h"
-#include "ctl/ops/cluster.h"
 
 int protection_get(struct context *c, const char *stack, const Skep__ProjectGetResponse **ret,
                    struct err *e)

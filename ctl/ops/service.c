@@ -1,16 +1,10 @@
 #include "ctl/ops/service.h"
 
-#include <inttypes.h>
-
-#include "common/clock.h"
 #include "common/id.h"
 #include "common/model/level.h"
 #include "common/model/service.h"
-#include "common/message.h"
 #include "common/model/route_options.h"
-#include "ctl/json/json.h"
 #include "ctl/model/https.h"
-#include "ctl/parse/parse.h"
 #include "ctl/ops/names.h"
 #include "ctl/ops/filter.h"
 

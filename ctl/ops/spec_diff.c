@@ -3,7 +3,6 @@
 #include "ctl/ops/spec_diff.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/model/grants.h"

@@ -7,7 +7,6 @@
 #include "common/id.h"
 #include "common/text.h"
 #include "ctl/json/json.h"
-#include "ctl/parse/parse.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/filter.h"
 

@@ -1,7 +1,6 @@
 #include "ctl/show/output.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "common/assert.h"
 #include "common/text.h"

@@ -1,10 +1,8 @@
 #include "ctl/spec/content_trust.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/model/image_policy.h"
-#include "common/mem.h"
 #include "common/text_match.h"
 
 /* As for docker, every value enables it unless it is empty or one of Go's spellings of false. */

@@ -1,6 +1,5 @@
 #include "ctl/spec/spec.h"
 
-#include <string.h>
 #include <unistd.h>
 
 #include "common/buf.h"

@@ -9,7 +9,6 @@
 #include "common/model/level.h"
 #include "common/model/pull_policy.h"
 #include "ctl/client/role.h"
-#include "ctl/ops/cluster.h"
 #include "ctl/ops/history.h"
 #include "ctl/ops/network.h"
 #include "ctl/ops/promote.h"

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/message.h"
 #include "common/model/bind_rules.h"
 #include "common/model/compose_rules.h"
 #include "common/model/requests.h"

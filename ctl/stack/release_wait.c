@@ -1,7 +1,6 @@
 #include "ctl/stack/release_wait.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/message.h"
 #include "common/model/proxy_reason.h"

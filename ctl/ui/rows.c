@@ -1,7 +1,5 @@
 #include "ctl/ui/rows.h"
 
-#include <string.h>
-
 #include "common/model/compose_rules.h"
 #include "common/model/labels.h"
 #include "common/model/route.h"

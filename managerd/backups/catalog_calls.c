@@ -1,5 +1,4 @@
 /* Handles METHOD_BACKUP_LIST and METHOD_BACKUP_REMOVE, which work on the repository's catalog. */
-#include <string.h>
 
 #include "common/message.h"
 #include "managerd/access/audit_calls.h"

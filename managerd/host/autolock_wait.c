@@ -1,7 +1,6 @@
 /* Delays answers about a new unlock key until the managers' disks use it. A manager that was killed
  * before would otherwise start with the former key, or without one. The leader asks the other
  * managers, and names those that have not confirmed. */
-#include <string.h>
 #include <utlist.h>
 
 #include "common/message.h"

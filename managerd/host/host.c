@@ -3,8 +3,6 @@
  * notices when agentd has written the identity directory, by its time stamp. */
 #include "managerd/host/host.h"
 
-#include <string.h>
-
 #include "common/clock.h"
 #include "common/identity/expiry.h"
 #include "common/linux/lock.h"

@@ -2,7 +2,6 @@
  * replace them elsewhere, and count the node as gone as soon as it is. It asks them again until it
  * has no task left, for LEAVING_MS at most. When no manager answers, or they do not know this
  * request, it leaves at once; the managers then miss its heartbeats, as after a crash. */
-#include <string.h>
 
 #include "common/log.h"
 #include "common/message.h"

@@ -4,7 +4,6 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
-#include "common/model/reason.h"
 #include "common/model/service.h"
 #include "common/model/task.h"
 #include "managerd/model/volume_use.h"

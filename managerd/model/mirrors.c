@@ -8,7 +8,6 @@
 #include "common/model/service.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_use.h"
-#include "common/message.h"
 #include "managerd/model/volume_identity.h"
 
 enum { RETIRED_ID_CHARS = 12 };

@@ -2,7 +2,6 @@
  * copies it and plays the changes, so that no plan delays heartbeats, or the signing of
  * certificates. Plans run one at a time, which bounds their memory to one copy of the store. */
 #include <stdatomic.h>
-#include <string.h>
 #include <utlist.h>
 
 #include "common/clock.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/message.h"
 #include "common/assert.h"
 #include "common/mem.h"
 

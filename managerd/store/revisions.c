@@ -7,7 +7,6 @@
 
 #include "common/arena.h"
 #include "common/message.h"
-#include "common/model/reason.h"
 #include "common/model/service.h"
 #include "common/utf8.h"
 #include "managerd/store/levels.h"

@@ -1,7 +1,6 @@
 /* Handles exchanges: operators' calls to nodes' Docker engines (managerd/streams/core/proxied). The
  * manager that the operator talks to carries the bytes. Agents only keep asking the leader, so this
  * manager has the leader invite the node's agent, which then connects here. */
-#include <string.h>
 
 #include "managerd/access/audit_calls.h"
 #include "managerd/access/core/engine.h"

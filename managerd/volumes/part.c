@@ -8,7 +8,6 @@
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 #include "managerd/volumes/core/control_volume.h"
-#include "managerd/volumes/core/plan.h"
 
 static void *create_mover(void)
 {

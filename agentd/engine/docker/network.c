@@ -1,6 +1,5 @@
 #include "agentd/engine/docker/network.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "agentd/engine/docker/json.h"

@@ -1,7 +1,6 @@
 #include "agentd/exchange/core/engine_images.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

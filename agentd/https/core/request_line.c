@@ -1,7 +1,6 @@
 #include "agentd/https/core/request_line.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/mem.h"

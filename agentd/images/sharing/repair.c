@@ -4,7 +4,6 @@
  * to the engine. */
 #include "agentd/images/sharing/internal.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 

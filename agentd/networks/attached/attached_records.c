@@ -3,8 +3,6 @@
 #include "agentd/networks/attached/internal.h"
 
 #include <fcntl.h>
-#include <string.h>
-#include <unistd.h>
 
 char *attached_read(const struct attached *a, const char *task_id, const char *name)
 {

@@ -1,7 +1,6 @@
 #include "agentd/networks/dns/answer.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

@@ -13,7 +13,6 @@
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
 #include <netinet/in.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agentd/networks/overlay/balancer.h"

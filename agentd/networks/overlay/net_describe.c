@@ -8,7 +8,6 @@
 
 #include "common/hash.h"
 #include "common/log.h"
-#include "common/message.h"
 
 /* ---- the path to the other nodes ---- */
 

@@ -5,7 +5,6 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "agentd/networks/linux/netns.h"
 #include "agentd/networks/overlay/encrypt.h"

@@ -13,7 +13,6 @@
 
 #include "agentd/session/core/plain.h"
 #include "common/assert.h"
-#include "common/clock.h"
 #include "common/hash.h"
 #include "common/identity/enrol.h"
 #include "common/identity/join_flags.h"

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "agentd/volumes/copy/internal.h"
-#include "common/folder.h"
 #include "common/mem.h"
 #include "common/random.h"
 #include "common/model/volume_mark.h"

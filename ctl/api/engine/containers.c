@@ -1,6 +1,5 @@
 /* Handles GET /containers/json: merges the containers of all hosts into one list, and applies
  * filters and the limit to that list. */
-#include <string.h>
 
 #include "common/json_member.h"
 #include "common/log.h"

@@ -1,5 +1,4 @@
 /* Handles POST /nodes/{id}/update and DELETE /nodes/{id}. */
-#include <string.h>
 
 #include "ctl/api/swarm/change.h"
 #include "ctl/json/json.h"

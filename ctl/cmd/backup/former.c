@@ -6,7 +6,6 @@
 #include "ctl/cmd/backup/backup.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/consent.h"
-#include "ctl/show/terminal.h"
 
 static int send_request(struct ctl *c, Skep__BackupRemoveRequest body,
                         const Skep__BackupListResponse **ret)

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "common/model/level.h"
-#include "common/text.h"
 #include "ctl/cmd/backup/backup.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/when.h"

@@ -5,7 +5,6 @@
 #include "common/model/node.h"
 #include "ctl/cli/target.h"
 #include "ctl/client/contexts.h"
-#include "ctl/client/tunnel.h"
 #include "ctl/cmd/cluster/evacuate.h"
 #include "ctl/cmd/cluster/lookup.h"
 #include "ctl/cmd/cluster/removal.h"

@@ -13,7 +13,6 @@
 #include "ctl/ops/image.h"
 #include "ctl/ops/mirror_notes.h"
 #include "ctl/ops/network.h"
-#include "ctl/ops/service.h"
 #include "ctl/show/consent.h"
 #include "ctl/show/heading.h"
 #include "ctl/stack/objects.h"

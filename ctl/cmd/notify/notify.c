@@ -7,7 +7,6 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret_line.h"
 #include "ctl/show/output.h"
-#include "ctl/show/terminal.h"
 
 static int notify_add(struct ctl *c)
 {

@@ -16,7 +16,6 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/log_options.h"
 #include "ctl/ops/routes.h"
-#include "ctl/ops/task.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/model/level.h"
-#include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/routes.h"

@@ -4,13 +4,11 @@
 
 #include "common/message.h"
 #include "common/model/legacy_text.h"
-#include "common/model/service.h"
 #include "common/text.h"
 #include "common/text_list.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/secret/secret.h"
 #include "ctl/ops/file_object.h"
-#include "ctl/ops/promote.h"
 #include "ctl/parse/parse.h"
 #include "ctl/show/output.h"
 #include "ctl/show/progress.h"

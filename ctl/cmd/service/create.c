@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/model/level.h"
 #include "common/text.h"
 #include "common/text_match.h"
 #include "ctl/spec/content_trust.h"

@@ -1,10 +1,8 @@
 /* Implements `stack rm`, removing each object before those that it uses. Volumes stay: they hold
  * data. */
-#include <string.h>
 
 #include "ctl/cli/roles.h"
 #include "ctl/client/role.h"
-#include "ctl/parse/parse.h"
 #include "ctl/show/consent.h"
 #include "ctl/stack/objects.h"
 #include "ctl/cmd/cmd.h"

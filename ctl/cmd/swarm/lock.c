@@ -1,5 +1,4 @@
 /* Implements swarm unlock and unlock-key, for the key that encrypts managers' data on disk. */
-#include <string.h>
 
 #include "common/state_file/unlock_key.h"
 #include "ctl/client/objects.h"

@@ -3,7 +3,6 @@
 #include "ctl/client/objects.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/when.h"
-#include "ctl/parse/parse.h"
 #include "ctl/show/output.h"
 
 static const struct column columns[] = {

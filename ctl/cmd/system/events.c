@@ -1,7 +1,6 @@
 /* Implements `ctl events`: reads the cluster's changes with blocking queries, and prints them as
  * docker does. */
 #include <inttypes.h>
-#include <string.h>
 #include <time.h>
 
 #include "common/text.h"
@@ -9,7 +8,6 @@
 #include "ctl/json/json.h"
 #include "ctl/ops/when.h"
 #include "ctl/show/output.h"
-#include "ctl/parse/parse.h"
 #include "ctl/show/terminal.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/filter.h"

@@ -1,5 +1,4 @@
 /* Implements `ctl exec`: runs a command in a task's container, on whichever host has the task. */
-#include <string.h>
 #include <unistd.h>
 
 #include "common/id.h"

@@ -1,8 +1,6 @@
 /* Implements `task ls` and `task inspect`. */
 #include "ctl/cmd/task/task.h"
 
-#include <string.h>
-
 #include "ctl/client/objects.h"
 #include "ctl/show/output.h"
 #include "ctl/cmd/cmd.h"

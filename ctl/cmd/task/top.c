@@ -1,5 +1,4 @@
 /* Implements `ctl top`: lists the processes of a task's container, as ps on its host sees them. */
-#include <string.h>
 
 #include "common/text.h"
 #include "ctl/cli/cli.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/message.h"
 #include "common/model/engine_route.h"
 #include "common/model/forward.h"
 #include "common/model/image_name.h"

@@ -19,7 +19,6 @@
 #include "managerd/backups/core/hostnames.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/volume_identity.h"
-#include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/protected.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base64.h"
-#include "common/json_member.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "common/utf8.h"

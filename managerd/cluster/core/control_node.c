@@ -1,7 +1,6 @@
 /* Implements node update (availability, labels, promote, demote) and rm, with guards against losing
  * the last manager or the quorum. */
 #include <stdio.h>
-#include <string.h>
 
 #include "managerd/model/control.h"
 #include "managerd/model/dns_names.h"

@@ -4,11 +4,9 @@
  * managerd never starts on half a restore. */
 #include "managerd/cluster/offline/offline.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "common/clock.h"
 #include "common/flags.h"

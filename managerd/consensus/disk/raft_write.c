@@ -1,6 +1,5 @@
 /* Performs the Raft shell's disk writes. One job at a time goes to the disk thread; whatever
  * arrives meanwhile waits and goes with the next one, under one fsync (group commit). */
-#include <inttypes.h>
 
 #include "common/assert.h"
 #include "common/failpoint.h"

@@ -1,6 +1,5 @@
 /* Steps the Raft core: checks an event, hands it to its handler, turns what the handler recorded
  * into effects. Also tracks writes and the messages that wait for them. */
-#include <string.h>
 
 #include "common/assert.h"
 #include "managerd/consensus/raft/codec.h"

@@ -1,7 +1,6 @@
 /* Raises the cluster's feature level when all managers know the next one, and refuses changes that
  * need a higher level, naming the managers that are in the way. Managers send their version and
  * level with their Raft messages. */
-#include <string.h>
 
 #include "common/log.h"
 #include "managerd/consensus/replica/internal.h"

@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/message.h"
 #include "common/text_list.h"
 #include "common/text_match.h"
 #include "managerd/model/backup_settings.h"

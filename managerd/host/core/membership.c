@@ -2,7 +2,6 @@
 #include "managerd/host/core/membership.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "common/assert.h"
 #include "common/backoff.h"

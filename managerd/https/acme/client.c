@@ -1,7 +1,6 @@
 #include "managerd/https/acme/client.h"
 
 #include <curl/curl.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"

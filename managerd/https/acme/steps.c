@@ -1,6 +1,5 @@
 #include "managerd/https/acme/steps.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base64.h"

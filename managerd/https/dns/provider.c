@@ -6,7 +6,6 @@
 
 #include "common/ip.h"
 #include "common/linux/job.h"
-#include "common/message.h"
 #include "common/text_list.h"
 #include "managerd/https/dns/lexicon.h"
 #include "managerd/https/dns/rest.h"

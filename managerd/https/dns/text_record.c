@@ -7,7 +7,6 @@
 
 #include "common/clock.h"
 #include "common/hash.h"
-#include "common/message.h"
 #include "common/text_list.h"
 #include "managerd/model/dns_names.h"
 

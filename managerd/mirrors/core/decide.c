@@ -3,7 +3,6 @@
 #include "common/model/comparison.h"
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
-#include "managerd/model/volume_moves.h"
 #include "managerd/store/levels.h"
 
 enum { TOGETHER_BEATS = 2 }; /* after an outage, agents reconnect within this many periods */

@@ -3,7 +3,6 @@
 #include "common/model/deleted_data.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/volume_identity.h"
-#include "managerd/model/volume_moves.h"
 
 #define PHASE(name) SKEP__VOLUME_OPERATION__PHASE__##name
 

@@ -1,6 +1,5 @@
 /* Validates the container part of a task spec. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base64.h"

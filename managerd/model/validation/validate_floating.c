@@ -1,5 +1,4 @@
 /* Validates the cluster's floating addresses and their hook. */
-#include <string.h>
 
 #include "common/ip.h"
 #include "managerd/model/validation/checks.h"

@@ -4,7 +4,6 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
-#include "common/model/service.h"
 #include "managerd/access/core/access.h"
 #include "managerd/model/matcher.h"
 #include "managerd/model/volume_advice.h"

@@ -1,7 +1,6 @@
 /* Tells whether a host, rather than the release, may be why a project fails. */
 #include <stdio.h>
 
-#include "common/message.h"
 #include "common/model/node.h"
 #include "common/model/reason.h"
 #include "common/text_list.h"

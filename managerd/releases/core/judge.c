@@ -1,6 +1,5 @@
 /* Gathers the facts about an open release, and takes the step that rule.c chooses. */
 #include "common/assert.h"
-#include "common/message.h"
 #include "common/model/node.h"
 #include "common/model/reason.h"
 #include "common/model/service.h"

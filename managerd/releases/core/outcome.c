@@ -2,7 +2,6 @@
 #include <inttypes.h>
 
 #include "common/assert.h"
-#include "common/model/reason.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/requests/core/rollback.h"
 

@@ -1,6 +1,5 @@
 /* Reads from a project's tasks how its release goes. All of it follows from the store, so a new
  * leader finds the same. */
-#include "common/message.h"
 #include "common/model/reason.h"
 #include "common/model/requests.h"
 #include "common/model/service.h"

@@ -1,5 +1,4 @@
 /* Judges the first new replicas of a service that cannot be rolled back. */
-#include "common/message.h"
 #include "common/text_list.h"
 #include "managerd/releases/core/look.h"
 

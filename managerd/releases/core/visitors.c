@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/message.h"
 #include "common/text.h"
 #include "common/text_list.h"
 #include "managerd/releases/core/look.h"

@@ -8,7 +8,6 @@
 #include "common/text.h"
 #include "managerd/model/mirror_hosts.h"
 #include "managerd/model/mirrors.h"
-#include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/levels.h"
 #include "common/model/compose_rules.h"

@@ -1,7 +1,6 @@
 /* Begins, ends and reads the protection of a project or stack. */
 #include <string.h>
 
-#include "common/message.h"
 #include "managerd/access/core/access.h"
 #include "managerd/model/control.h"
 #include "managerd/model/protected.h"

@@ -1,6 +1,5 @@
 /* Prepares objects for leaving a manager: strips what their kind calls confidential
  * (managerd/store/kinds.c), and adds what is not stored. */
-#include <string.h>
 
 #include "common/model/reason.h"
 #include "managerd/access/core/reads.h"

@@ -7,7 +7,6 @@
 #include "managerd/model/control.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
-#include "managerd/model/volume_moves.h"
 #include "managerd/volumes/core/plan.h"
 
 static int find_volume(const struct control_env *env, const char *ref,

@@ -7,7 +7,6 @@
 #include "common/model/node.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/protected.h"
-#include "managerd/model/volume_moves.h"
 #include "managerd/model/volume_owner.h"
 #include "managerd/store/levels.h"
 

@@ -1,6 +1,5 @@
 /* Helps the decisions of one run with time, memory and the transaction. */
 #include <stdio.h>
-#include <string.h>
 
 #include "common/backoff.h"
 #include "common/model/task_lease.h"

@@ -1,6 +1,5 @@
 /* Moves the data of a project's siblings one at a time, and finds the moves that separate them
  * again after a drain or a failover has put them on one node (managerd/model/project.h). */
-#include <string.h>
 
 #include "common/model/node.h"
 #include "common/text.h"

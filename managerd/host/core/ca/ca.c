@@ -3,7 +3,6 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "common/assert.h"
 #include "common/model/token.h"
 #include "common/tls/x509.h"
 #include "managerd/host/core/ca/limited.h"

@@ -1,6 +1,5 @@
 #include "managerd/streams/core/proxied/image_lookup.h"
 
-#include "common/message.h"
 #include "managerd/model/registry_logins.h"
 #include "managerd/model/validation/image_ref.h"
 

@@ -1,6 +1,5 @@
 /* Keeps the addresses that services ask for (ipv4_address) from everyone else, also while no task
  * has them, and passes such an address on when its task's node is down. */
-#include <string.h>
 
 #include "managerd/model/spec.h"
 #include "managerd/model/volume_moves.h"

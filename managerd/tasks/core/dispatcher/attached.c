@@ -1,7 +1,6 @@
 /* Keeps tasks for the containers that users run on a node in attachable networks, as with `docker
  * run --network`. The node's agent lists them; each becomes a task without a service, which gives
  * it addresses and names like any other task. swarmkit manager/resourceapi. */
-#include <ctype.h>
 #include <string.h>
 
 #include "common/ip.h"

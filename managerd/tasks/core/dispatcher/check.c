@@ -6,7 +6,6 @@
 
 #include "common/assert.h"
 #include "common/message.h"
-#include "common/text.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/validation/checks.h"
 #include "managerd/tasks/core/dispatcher/internal.h"

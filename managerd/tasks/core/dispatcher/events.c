@@ -1,6 +1,5 @@
 /* Applies store events to the index: maps objects to records in networks, and derives an endpoint's
  * state from its task's states. */
-#include <inttypes.h>
 #include <string.h>
 #include <utlist.h>
 

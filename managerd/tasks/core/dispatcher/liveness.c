@@ -1,6 +1,5 @@
 /* Detects failed nodes: one that falls silent is DISCONNECTED and then DOWN. The leader's own
  * lateness does not count as silence (managerd/model/lag.h). */
-#include <string.h>
 
 #include "common/model/node.h"
 #include "managerd/tasks/core/dispatcher/internal.h"

@@ -2,7 +2,6 @@
  * positions of a session in the logs of its networks (index.h). Complete sets are the same walk
  * from the beginning, so one that is cut goes on where it stopped, and what changes meanwhile comes
  * at the end of the log. */
-#include <string.h>
 #include <utlist.h>
 
 #include "common/hash.h"

@@ -1,6 +1,5 @@
 /* Decides the waiting tasks of one group: assigns nodes, and says on the other tasks why they wait.
  */
-#include <string.h>
 
 #include "common/hash.h"
 #include "common/model/node.h"

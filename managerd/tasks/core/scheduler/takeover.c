@@ -4,7 +4,6 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/node.h"
-#include "common/model/service.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/placement.h"
 #include "managerd/model/volume_use.h"

@@ -1,7 +1,6 @@
 /* Finds requirements of a service that no node meets: a typo, a plugin that was never installed,
  * more memory than any node has. Waiting does not help then, so the task's status names the
  * cause. */
-#include <string.h>
 
 #include "common/text.h"
 #include "managerd/tasks/core/scheduler/affinities.h"

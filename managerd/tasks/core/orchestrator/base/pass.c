@@ -1,5 +1,4 @@
 /* One look at one service: room in the transaction, stored times, and the changes of a task. */
-#include <string.h>
 
 #include "common/hash.h"
 #include "managerd/model/lag.h"

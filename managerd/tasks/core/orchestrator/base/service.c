@@ -5,7 +5,6 @@
 #include "managerd/model/constraint.h"
 #include "managerd/model/placement.h"
 #include "managerd/model/secret_rollout.h"
-#include "managerd/store/secret_versions.h"
 #include "managerd/tasks/core/orchestrator/base/base.h"
 
 bool service_fits_node(const struct pass *p, const Skep__Node *node)

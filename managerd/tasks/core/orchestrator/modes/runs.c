@@ -1,7 +1,6 @@
 /* Carries out the runs of a scheduled service: starts each as a task in a slot of its own, restarts
  * it under the restart policy, records how it ended, and removes it with its entry in the history.
  */
-#include <string.h>
 
 #include "common/message.h"
 #include "common/text.h"

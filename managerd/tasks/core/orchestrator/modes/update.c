@@ -13,7 +13,6 @@
  * DEVIATION: a rollback that fails is paused and stays paused.
  * DEVIATION: places and failures are counted over all slots that the update concerns, whoever led
  * when they were made; SwarmKit starts to count anew under each leader. */
-#include <inttypes.h>
 
 #include "common/model/reason.h"
 #include "common/model/release.h"

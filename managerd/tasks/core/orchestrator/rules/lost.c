@@ -1,5 +1,4 @@
 /* Tells whether a task has lost its node, and from when on it cannot be running there. */
-#include <string.h>
 
 #include "common/model/reason.h"
 #include "common/model/task_lease.h"

@@ -7,7 +7,6 @@
  * - In an update, the pass is frozen: it sees the last proven version as the current one. No task
  * of the new version exists that could take an old task's place, and an old task that crashes is
  *   replaced by one of its own version. */
-#include <string.h>
 
 #include "common/model/reason.h"
 #include "managerd/model/restores.h"

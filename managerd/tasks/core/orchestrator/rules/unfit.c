@@ -3,7 +3,6 @@
  * does. */
 #include "managerd/model/fitness.h"
 #include "managerd/model/volume_moves.h"
-#include "managerd/model/volume_use.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
 static bool may_leave(const struct pass *p, const Skep__Task *t)
