@@ -11,6 +11,7 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/volumes/core/plan.h"
+#include "proto/control.pb-c.h"
 #include "proto/volume_moves.pb-c.h"
 
 #define FIRST_STANDBY_NS (15 * MINUTE_NS)
@@ -57,6 +58,21 @@ static bool is_called_off(const struct scan *s, const Skep__Volume *v, const str
            !plan_is_misplaced(env, v) && siblings_are_apart(&plan);
 }
 
+/* A host that has a fault is no place to return to. */
+static void offer_end_of_drain(struct scan *s, Skep__Problem *p, const Skep__Node *node)
+{
+    Skep__NodeUpdateRequest request = SKEP__NODE_UPDATE_REQUEST__INIT;
+
+    if (!node_is_ready(node) || node_unfit_for_tasks(node))
+        return;
+    request.id = node->id;
+    request.spec = arena_dup(s->arena, node->spec, sizeof(*node->spec));
+    request.spec->availability = SKEP__NODE_AVAILABILITY__AVAILABILITY_ACTIVE;
+    if (scan_offer(s, p, &request.base, "ctl node update --availability active %s",
+                   scan_node_word(s, &node->base)))
+        scan_explain(s, p, "The command calls the drain off");
+}
+
 static void find_in_moves(struct scan *s, const Skep__Volume *v)
 {
     const struct core_env env = scan_env(s);
@@ -64,8 +80,10 @@ static void find_in_moves(struct scan *s, const Skep__Volume *v)
     const char *node = siblings_parting_to(&env, v);
 
     if (v->drain_error[0] != '\0') {
-        scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node", "%s",
-                    v->drain_error);
+        offer_end_of_drain(s,
+                           scan_report(s, PROBLEM_VOLUME_NOT_MOVED, "cannot leave its drained node",
+                                       "%s", v->drain_error),
+                           store_node(s->store, v->holder->node_id));
     } else if (last != NULL && last->error[0] != '\0' && !last->cancelled &&
                volume_moving(v) == NULL && s->now_ns - last->ended_at < RECENT_NS &&
                !is_called_off(s, v, &env)) {
@@ -205,7 +223,9 @@ void find_in_volume(struct scan *s, const void *object)
 
     if (v->remote || restore_holds_volume(s->store, volume_name(v)) || awaits_restore(s->store, v))
         return;
-    if (is_removed(v))
+    /* No task comes back to an anonymous volume that its service has left. */
+    if (is_removed(v) ||
+        (v->anonymous && !settings.in_use && volume_is_missing(v) && v->n_copies == 0))
         return;
     s->name = volume_name(v);
     if (volume_is_missing(v) ||

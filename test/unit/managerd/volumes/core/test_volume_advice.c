@@ -58,6 +58,21 @@ TEST_LOOP(the_end_of_a_drain_ends_the_warning_about_its_move, 0, 2)
     ck_assert_str_eq(problem("volume-not-moved")->code, "");
 }
 
+TEST_LOOP(a_drain_that_cannot_end_is_called_off_unless_the_host_is_unfit, 0, 2)
+{
+    create("db", DATA "data");
+    for (size_t i = DISKS_HOSTS; i-- > 0;)
+        world_node_availability(w, nodes[i], DRAIN);
+    run_ms(5000);
+    if (_i == 1)
+        change_node("n0", "fitness.verdict=NO_TASKS fitness.reason=oops fitness.fault=PATH");
+    const Skep__Problem *p = problem("volume-not-moved");
+
+    contains(p->explanation, "other node can take the volume");
+    ck_assert_str_eq(p->command, _i == 0 ? "ctl node update --availability active n0" : "");
+    ck_assert_int_eq(p->remedy != NULL, _i == 0);
+}
+
 TEST(the_failure_of_a_requested_move_stays_listed)
 {
     create("db", DATA "data");

@@ -203,6 +203,7 @@ static const struct row {
     { "volume-not-moved:data", .mirror = "", .volume = "mirror_id=d mirror_error=oops" },
     { "volume-not-mirrored:data", .mirror = "", .service = MIRRORED },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2" },
+    { "", .volume = "missing=true seen_on=n2 anonymous=true" },
     { "", .volume = "missing=true seen_on=n2 released=true copies[0].removing=true" },
     { "volume-missing:data!", .volume = "missing=true seen_on=n2 released=true copies[0].id=c" },
     { "mirror-syncing:web", .mirror = "sides[1].state=STALE spec.annotations.name=web.d" },

@@ -214,7 +214,7 @@ TEST(a_late_report_makes_neither_a_peak_nor_a_problem)
 TEST(a_task_that_speaks_tls_is_named_and_an_update_ends_that)
 {
     send_from("n1", 12, BY_PROXY(502, NOT_HTTP));
-    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
     pass(11);
     ck_assert(fails());
     ck_assert_str_eq(finding()->summary, "12 of the last 12 requests to https://web.test failed");
