@@ -1,7 +1,7 @@
 """Plays a script on a real cluster, and applies the rules of judge.py after each step."""
 import random
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import judge
 from hosts import Laptop, Stuck, wait_until
@@ -116,7 +116,9 @@ class Life(Steps):
     def watch_status(self):
         """Runs beside the steps, and asks once in each outage of half a minute."""
         def is_outage():
-            recent = judge.between(self.visitors.requests[-400:], self.worked_at)
+            # Skep cannot tell a wrong redirect, such as WordPress's to its installer, from a right one.
+            recent = [replace(request, result='200') if request.result == '302' else request
+                      for request in judge.between(self.visitors.requests[-400:], self.worked_at)]
             return not self.is_closed and judge.have_failed_for(recent, 30 * self.lab.patience, time.time())
 
         while not self.visitors.ended.wait(1):
