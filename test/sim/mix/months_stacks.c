@@ -220,7 +220,12 @@ void site_read_specs(struct site *s)
             continue;
         const Skep__ContainerSpec *c =
             world_service(&s->world, months_data[d].service)->spec->task->container;
+        const char *before = s->watches[d].name;
 
         s->watches[d].name = arena_strdup(&s->m->arena, c->mounts[months_data[d].mount]->source);
+        /* A volume that a rename has left behind keeps its problem: `accept` ends only its NAME's.
+         */
+        if (strcmp(before, s->watches[d].name) != 0 && site_warns(s, d))
+            s->watches[d].changes += 2;
     }
 }

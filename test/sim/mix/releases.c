@@ -83,8 +83,9 @@ static void on_task(struct life *l, const Skep__Task *from, const Skep__Task *to
 
     if (m == NULL || spec == NULL)
         return;
+    /* A task starts once. To stop an unready one must not undo the operator's rollback. */
     if (m->has_volume && from != NULL && from->status->state < TASK(RUNNING) &&
-        (to->status->state == TASK(RUNNING) || to->status->unready))
+        (to->status->state == TASK(RUNNING) || (to->status->unready && !from->status->unready)))
         m->written_by = MAX(m->written_by, release_of(spec));
     if (m->role == MIGRATE && from == NULL && l->releases.in_trials &&
         (m->worked & FLAG(release_of(spec))) != 0)
