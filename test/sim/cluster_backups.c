@@ -298,7 +298,9 @@ static struct sim_backup_job *start_job(struct sim_backups *b, const struct disk
 
     j->job = (Skep__BackupJob *)message_clone_arena(&b->arena, &job->base);
     if (job->step->action == BACKUP_ACTION(COMPLETE)) {
-        backups_describe(&b->arena, b->disks->world->store, j->job);
+        const struct store *s = b->disks->world->store;
+
+        backups_describe(&b->arena, s, j->job, !recovery_is_failed_attempt(s));
         j->job = (Skep__BackupJob *)message_clone_arena(&b->arena, &j->job->base);
     }
     skep__backup_job_status__init(&j->status);

@@ -21,8 +21,9 @@ void backups_core_free(struct backups_core *b);
 size_t backups_core_jobs(const struct backups_core *b, const struct store *s, const char *node_id,
                          struct arena *a, Skep__BackupJob ***ret);
 /* Gives a COMPLETE job the rest of its manifest, and the data of the last restores. That reads all
- * services, so it is done once, when the job begins. */
-void backups_describe(struct arena *a, const struct store *s, Skep__BackupJob *job);
+ * services, so it is done once, when the job begins. `stacks` is false for a state that restores
+ * pass over, so that the retention keeps an older state of each stack. */
+void backups_describe(struct arena *a, const struct store *s, Skep__BackupJob *job, bool stacks);
 /* Takes a node other than "" whose jobs have changed. Returns false when there is none. */
 bool backups_core_next_changed(struct backups_core *b, struct id *ret_node);
 /* Takes a status, and ignores it unless the job is listed for that node. Returns true when the core

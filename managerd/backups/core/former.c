@@ -5,6 +5,9 @@
 #include "common/message.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/backups/core/retention.h"
+#include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 static bool has_replaced(const Skep__VolumeOperation *op, const Skep__BackupRecord *r)
 {
@@ -31,6 +34,14 @@ int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *
                            "%.100s was restored after its last backup, so the repository does not "
                            "know its present data; run 'ctl backup run' first",
                            it->item->name);
+    }
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        if (v->n_claims > 0 && volume_is_gone(s, v) && !volume_settings_of(s, v).in_use &&
+            (strcmp(volume_name(v), request->name) == 0 || strcmp(v->stack, request->name) == 0))
+            return err_set(e, ERR_PRECONDITION,
+                           "volume %.64s is lost, so its backups may be its only copy; to give it "
+                           "up, run 'ctl volume rm %.64s' first",
+                           volume_name(v), volume_name(v));
     }
     return 0;
 }

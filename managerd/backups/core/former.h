@@ -5,7 +5,7 @@
 #include "managerd/store/store.h"
 
 /* Refuses to remove the former data of an item that was restored, also from a copy, after its last
- * backup. The repository might take the data that has come back for the former one. */
+ * backup. The repository might take that data, or a lost volume's, for former data. */
 int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *request,
                         struct err *e) MUST_CHECK;
 /* Returns the job for repository_remove(), whose snapshots give the present sources. A named folder

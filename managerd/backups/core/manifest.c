@@ -116,14 +116,14 @@ static bool concerns(const Skep__BackupRun *run, const Skep__Service *service)
 }
 
 static void add_services(struct arena *a, const struct store *s, const Skep__BackupRun *run,
-                         Skep__BackupManifest *m)
+                         Skep__BackupManifest *m, bool stacks)
 {
     size_t bytes = 0;
 
     EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         const char *stack = compose_label(service->spec, STACK_LABEL);
 
-        if (stack != NULL && volume_name_valid(stack) && m->n_stacks < STACKS_MAX &&
+        if (stacks && stack != NULL && volume_name_valid(stack) && m->n_stacks < STACKS_MAX &&
             !text_list_has(m->stacks, m->n_stacks, stack))
             LIST_ADD(a, m->n_stacks, m->stacks, (char *)stack);
         if (bytes > REVISIONS_BYTES_MAX || !concerns(run, service))
@@ -136,7 +136,7 @@ static void add_services(struct arena *a, const struct store *s, const Skep__Bac
     }
 }
 
-void backups_describe(struct arena *a, const struct store *s, Skep__BackupJob *job)
+void backups_describe(struct arena *a, const struct store *s, Skep__BackupJob *job, bool stacks)
 {
     const Skep__BackupRun *run =
         (const Skep__BackupRun *)store_get(s, SKEP__KIND__KIND_BACKUP_RUN, job->manifest->run_id);
@@ -161,5 +161,5 @@ void backups_describe(struct arena *a, const struct store *s, Skep__BackupJob *j
         if (gaps.items[i]->intended)
             LIST_ADD(a, m->n_gaps, m->gaps, gaps.items[i]);
     }
-    add_services(a, s, run, m);
+    add_services(a, s, run, m, stacks);
 }

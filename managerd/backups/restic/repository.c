@@ -6,6 +6,7 @@
 
 #include "common/message.h"
 #include "managerd/backups/core/backups.h"
+#include "managerd/backups/core/import/recovery.h"
 #include "managerd/backups/restic/internal.h"
 
 enum { CALLS_MAX = 4 }; /* each restic takes about 100 MB */
@@ -204,7 +205,7 @@ static void provide_job(struct repository *r, const struct store *store, const S
     Skep__BackupJob *whole = (Skep__BackupJob *)message_clone_arena(&a, &job->base);
 
     if (job->step->action == SKEP__BACKUP_STEP__ACTION__COMPLETE)
-        backups_describe(&a, store, whole);
+        backups_describe(&a, store, whole, !recovery_is_failed_attempt(store));
     op->job = (Skep__BackupJob *)message_clone_arena(&op->arena, &whole->base);
     op->cache = r->cache;
     if (job->step->action == SKEP__BACKUP_STEP__ACTION__UPLOAD)

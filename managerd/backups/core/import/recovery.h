@@ -36,6 +36,9 @@ void recovery_view(struct arena *a, const struct store *s,
 /* Chooses the snapshot of the state. Each further call chooses an older one. */
 int recovery_next_state(const struct store *s, struct recovery_source *source,
                         struct err *e) MUST_CHECK;
+/* Tells whether a cluster is only a failed attempt at a recovery: no data has come back, and nobody
+ * has worked with it. It has nothing that its own source lacks, but may have had fewer hosts. */
+bool recovery_is_failed_attempt(const struct store *s);
 /* Tells whether `former`, the source's state, has what the request asks for. */
 bool recovery_state_fits(const struct store *former, const struct recovery_source *source);
 

@@ -151,11 +151,13 @@ static int choose_backup(const struct store *s, struct recovery_source *source, 
 }
 
 static bool may_have_stack(const struct catalog *c, const Skep__BackupSnapshot *state,
-                           const char *stack)
+                           const Skep__BackupRestoreRequest *r)
 {
-    const struct catalog_backup *b = stack[0] != '\0' ? catalog_backup(c, state->run_id) : NULL;
+    const struct catalog_backup *b = r->stack[0] != '\0' ? catalog_backup(c, state->run_id) : NULL;
 
-    return b == NULL || b->manifest_id == NULL || text_list_has(b->m.stacks, b->m.n_stacks, stack);
+    return b == NULL || b->manifest_id == NULL ||
+           text_list_has(b->m.stacks, b->m.n_stacks, r->stack) ||
+           (b->m.n_stacks == 0 && r->run_id[0] != '\0' && text_begins(state->run_id, r->run_id));
 }
 
 /* A repeated command looks for the run's newest backup, and those of a failed attempt soon expire.
@@ -188,8 +190,7 @@ int recovery_next_state(const struct store *s, struct recovery_source *source, s
         if (snapshot->item->type != SKEP__BACKUP_ITEM__TYPE__STATE)
             continue;
         count++;
-        if (may_have_stack(c, snapshot, source->request->stack) &&
-            ++read_count > source->tried_count) {
+        if (may_have_stack(c, snapshot, source->request) && ++read_count > source->tried_count) {
             source->state = snapshot;
             source->tried_count = read_count;
             return 0;
@@ -219,9 +220,7 @@ static bool is_awaiting(const struct store *s, const Skep__BackupStep *step)
     return true;
 }
 
-/* Tells whether a cluster is only a failed attempt at a recovery: no data has come back, and nobody
- * has worked with it. It has nothing that its own source lacks, but may have had fewer hosts. */
-static bool is_failed_attempt(const struct store *s)
+bool recovery_is_failed_attempt(const struct store *s)
 {
     const Skep__BackupRun *attempt = last_run(s, "");
 
@@ -259,5 +258,5 @@ bool recovery_state_fits(const struct store *former, const struct recovery_sourc
 
     if (stack[0] != '\0' && !has_service(former, stack, false))
         return false;
-    return is_named || !is_failed_attempt(former);
+    return is_named || !recovery_is_failed_attempt(former);
 }

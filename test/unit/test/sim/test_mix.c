@@ -143,7 +143,7 @@ TEST(a_repeated_recovery_finds_backups_that_are_dated_ahead)
     ck_assert_str_eq(result.broken, "");
 }
 
-TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 19)
+TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 23)
 {
     static const uint64_t seeds[] = {
         43605321522319, 45214915538882, /* `backup rm` names the dump of a removed service */
@@ -161,6 +161,9 @@ TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 19)
         7340000254,                     /* a recovery follows the first backup after a take-over */
         71004984,                       /* an older state is restored and then left behind */
         72039938, /* the last state with a stack is that of a failed recovery */
+        5426705111170,  23499888394099, /* such a state must not push out the one before it */
+        21139647132079,                 /* `backup rm` names a lost volume whose stack is down */
+        5426705110956,                  /* a volume with a problem is left behind, and used again */
     };
 
     ck_assert_str_eq(mix_run_months(seeds[_i], NULL).broken, "");
@@ -278,6 +281,11 @@ TEST(a_failover_takes_the_later_of_two_passes_that_completed_unnoticed)
 TEST(a_failover_to_a_superseded_copy_takes_the_other_volumes_back)
 {
     ck_assert_str_eq(mix_run(72020626, NULL).broken, "");
+}
+
+TEST(an_operators_rollback_from_unready_tasks_is_not_blamed_on_the_leader)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(20204725454596), NULL).broken, "");
 }
 
 TEST(a_network_that_has_never_worked_anywhere_fails_no_release)
