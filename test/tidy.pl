@@ -29,7 +29,7 @@ my $destroys = qr/((->|\.)removing|->remove|\b(c|copy|copies\[\w+\])->named)\s*\
 # Pure cores: no I/O, clock, randomness, logging or threads. Time and randomness come in as arguments.
 my $core = qr{^(?!test/).*\b(core|model|parse|raft|store)/|^agentd/networks/dns/(codec|answer)\.};
 my %pure_common = map { ("common/$_.h" => 1) } qw(alike arena assert backoff buf crc32c err pattern flags hash id ip map mem message prng
-    image/digest template/task_template text timer utf8 base64 bytes json_member saved_text text_list text_match tls/crypto tls/site tls/x509 state_file/unlock_key);
+    image/digest template/task_template text timer utf8 base64 bytes json_member saved_text text_list text_match tls/crypto tls/site tls/x509 state_file/unlock_key shell_quote);
 my %pure_system = map { ($_ => 1) } qw(assert.h ctype.h errno.h fnmatch.h inttypes.h limits.h stdarg.h stdbool.h
     stddef.h stdint.h stdio.h stdlib.h string.h strings.h math.h endian.h arpa/inet.h uthash.h utlist.h protobuf-c/protobuf-c.h jansson.h);
 

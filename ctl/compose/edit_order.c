@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "common/model/service.h"
 #include "common/model/task.h"
 #include "ctl/compose/volumes.h"
@@ -107,6 +108,25 @@ static struct needs needs_of(const struct seeding *s, const struct stored *it)
         n.unready |= strings_has(&n.healthy, users.items[i]) && !serves(s, users.items[i]);
     }
     return n;
+}
+
+/* A service that stops comes back in its current version, which here is the rejected one. */
+const char *edit_obstacle(const struct seeding *s, const struct stored *it)
+{
+    for (size_t i = 0; i < s->tasks->count; i++) {
+        const Skep__Task *t = s->tasks->items[i]->task;
+        const Skep__Service *user = objects_service(&s->deployment->there, t->service_id);
+
+        if (user != NULL && service_is_paused(user) && !service_has_one_replica(user->spec) &&
+            update_reason(user->update_status) == REASON(RELEASE_FAILED) && task_serves(t) &&
+            t->spec_version < user->meta->spec_version &&
+            compose_mounts_volume(user->spec, it->volume))
+            return arena_printf(
+                &s->storage->p->ctl->arena,
+                "that would stop the former replicas of %.60s, whose release has failed",
+                service_name(user));
+    }
+    return NULL;
 }
 
 void edit_order(const struct seeding *s, struct stored *it)

@@ -7,6 +7,8 @@
 
 /* Sets `late` or `unsent`, unless the edit can be sent at once. */
 void edit_order(const struct seeding *s, struct stored *it);
+/* Returns why the path's services must not stop now, or NULL. */
+const char *edit_obstacle(const struct seeding *s, const struct stored *it);
 /* Leaves the edit to a later `up`. */
 void edit_put_off(struct stored *it, const char *why);
 /* Tells whether the dependencies of a late edit have been deployed. */

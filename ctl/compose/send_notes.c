@@ -67,7 +67,8 @@ void send_tell(const struct seeding *s, const struct stored *it, const char *nod
         it->unsent, edits[0] != '\0' ? "ctl compose up -d" : "up",
         edits[0] != '\0' ? edits : send_options(&c->arena, it),
         edits[0] != '\0' ? "sends only these files, and so removes what containers wrote to them"
-                         : "replaces that, and so removes what containers wrote there");
+                         : "replaces that, and so removes what containers wrote there; the path of "
+                           "a file sends only that file");
     if (it->could_travel)
         (void)fprintf(c->err,
                       "To have it sent at every 'up', delete its data with 'ctl compose down' and "

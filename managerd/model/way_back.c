@@ -195,8 +195,10 @@ bool way_back_stands_by(const struct store *s, const Skep__Service *service, con
             has_version(s, t, service->spec) == service_is_paused(service));
 }
 
-uint64_t way_back_rejected_version(const struct store *s, const Skep__Service *service)
+Skep__UpdateStatus way_back_next_status(const struct store *s, const Skep__Service *service,
+                                        int64_t now_ns)
 {
+    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
     uint64_t version = 0;
     bool others_serve = false;
     struct store_iter it;
@@ -209,5 +211,7 @@ uint64_t way_back_rejected_version(const struct store *s, const Skep__Service *s
             others_serve |= task_is_wanted(t) && task_serves(t);
     }
     /* Otherwise the first replica of the correction would get all requests. */
-    return others_serve ? version : 0;
+    status.rejected_version = others_serve ? version : 0;
+    status.started_at = now_ns;
+    return status;
 }

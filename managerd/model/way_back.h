@@ -26,7 +26,9 @@ bool way_back_is_rejected(const struct store *s, const Skep__Service *service, c
 /* Tells whether the task gets requests only as a last resort: a former one from a release's trial
  * on, and a new one from the release's failure until a correction has replaced it. */
 bool way_back_stands_by(const struct store *s, const Skep__Service *service, const Skep__Task *t);
-/* Returns UpdateStatus.rejected_version for the service's next update. */
-uint64_t way_back_rejected_version(const struct store *s, const Skep__Service *service);
+/* Returns the status with which the service's next update begins. It remembers a rejected version.
+ */
+Skep__UpdateStatus way_back_next_status(const struct store *s, const Skep__Service *service,
+                                        int64_t now_ns);
 
 #endif

@@ -99,6 +99,12 @@ static bool undoes_rotation(const struct release_look *l, const Skep__HistoryEnt
     return any;
 }
 
+/* A restart during a pause brings the failed version to the remaining replicas. */
+static bool restarts_unfinished(const struct release_member *m)
+{
+    return m->service->replaced_spec != NULL && way_back_same_version(m->former, m->service->spec);
+}
+
 /* Begins a release, unless the revision changes nothing that visitors could notice. */
 static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_t started_at)
 {
@@ -117,7 +123,7 @@ static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_
                                   m->service->meta->spec_version > r->since_version);
         resumed |= m->former != NULL && !m->runs_once &&
                    m->service->meta->spec_version > r->since_version &&
-                   revisions_same_spec(m->former, m->service->spec);
+                   (revisions_same_spec(m->former, m->service->spec) || restarts_unfinished(m));
         if (m->runs_once && level_of_cluster(l->env->store) >= LEVEL_8)
             LIST_ADD(l->arena, r->n_migrations, r->migrations, m->service->id);
         if (release_member_ails(l, m))

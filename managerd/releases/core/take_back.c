@@ -1,5 +1,6 @@
 /* Returns a project to the revision before its release, in one transaction, as far as that cannot
  * harm its data or open its routes. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/message.h"
@@ -177,10 +178,12 @@ static bool returns(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then
     /* If a removed service was only renamed, its successor may still use its data. */
     if (may_be_migration(then) || (way->partial && way_back_data_path(then) != NULL)) {
         release_note(
-            l, arena_printf(l->arena,
-                            "%s stays removed, because starting it again may harm data. To bring "
-                            "it back, deploy it from the former file, with --no-deps.",
-                            then->annotations->name));
+            l,
+            arena_printf(
+                l->arena,
+                "%s stays removed, because starting it again may harm data. If the site needs it, "
+                "see 'ctl stack rollback --dry-run --to %" PRIu64 " %s'.",
+                then->annotations->name, l->release->base_number, l->history->stack));
         l->release->state = RELEASE(FAILED);
         return false;
     }

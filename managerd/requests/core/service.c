@@ -614,15 +614,6 @@ static void warn_of_change(const struct control_env *env, const Skep__Service *o
     mirror_warn(env, old, service, subject);
 }
 
-static Skep__UpdateStatus next_status(const struct control_env *env, const Skep__Service *old)
-{
-    Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
-
-    status.started_at = env->core->wall_ns;
-    status.rejected_version = way_back_rejected_version(env->core->store, old);
-    return status;
-}
-
 int control_service_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -634,7 +625,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         return rc;
     const Skep__Service *old = (const Skep__Service *)found;
     const struct rollback_keep keep = { old, req->keep_replicas, req->keep_secrets };
-    Skep__UpdateStatus status = next_status(env, old);
+    Skep__UpdateStatus status = way_back_next_status(env->core->store, old, env->core->wall_ns);
     Skep__Service service = *old;
 
     if (req->spec_version != 0 && req->spec_version != old->meta->spec_version)
@@ -698,7 +689,7 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
 size_t control_service_follow(const struct control_env *env, const Skep__Service *old,
                               Skep__ServiceSpec *spec, bool stays_paused, struct store_tx *tx)
 {
-    Skep__UpdateStatus status = next_status(env, old);
+    Skep__UpdateStatus status = way_back_next_status(env->core->store, old, env->core->wall_ns);
     Skep__Service service = *old;
 
     status.state = SKEP__UPDATE_STATUS__STATE__UPDATING;

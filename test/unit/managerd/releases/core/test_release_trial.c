@@ -92,6 +92,23 @@ TEST_LOOP(former_replicas_outlast_a_bad_release_and_get_the_requests, 0, 15)
     ck_assert_uint_eq(replicas_of("web:2"), 0);
 }
 
+TEST_LOOP(a_restart_during_the_pause_gets_a_trial, 0, 2)
+{
+    const char *spec = _i == 0 ? SITE : SITE FIRST;
+
+    open_site(spec);
+    send("web", "bad:3", spec);
+    ends_as(RELEASE(FAILED), "requests");
+    for (int i = 1; i < 3; i++) {
+        visit(40);
+        send("web", "bad:3", arena_printf(&arena, "%s task.force_update=%d", spec, i));
+        visit(60);
+        ck_assert(service_is_paused(world_service(w, "web")));
+        ck_assert_uint_eq(replicas_of("web:2"), 1);
+        ck_assert_uint_eq(failing_percent(), 0);
+    }
+}
+
 TEST(a_global_service_keeps_a_replica_too)
 {
     const char *spec = "global= task.container.mounts[0].type=BIND update.parallelism=1 "
