@@ -45,7 +45,7 @@ eventually 60 "all hosts are fit" has_no_fault
 check "the database gets the default volume policy" ctl service update -d --no-resolve-image --volume-policy default db
 check "the engine on its host hangs" signal_program m3 STOP dockerd
 eventually 30 "m3 is unfit for tasks" verdicts_are 'fit fit unfit-for-tasks' "${HOSTS[@]}"
-eventually 10 "the advice is a restart" alarms_about '^node-unfit m3: .*systemctl restart.*a drain could not move'
+eventually 10 "the advice is a restart" alarms_about '^node-unfit m3: .*systemctl restart.*only copy of data'
 eventually 20 "visitors are served" site_serves
 check "and go on getting the data" keeps 5 site_serves
 check "the database stays" only_on db m3 1

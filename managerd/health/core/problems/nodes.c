@@ -8,6 +8,8 @@
 #include "managerd/model/unheard.h"
 #include "managerd/model/network_ports.h"
 
+#define ENGINE_COMMAND "systemctl status docker"
+
 /* Nodes renew their certificates before 80 % of the lifetime has passed. */
 enum { CERTIFICATE_AGE_MAX_PERCENT = 85 };
 
@@ -63,9 +65,13 @@ static void find_in_description(struct scan *s, const Skep__NodeDescription *d)
         if (faults.count == 0 || strstr(faults.names[0], reason) == NULL)
             few_add(&faults, reason);
     }
-    if (faults.count > 0)
-        scan_report(s, PROBLEM_NODE_IMPAIRED, "is impaired", "%s%s", few_text(s->arena, &faults),
-                    advice_on_ports(s, d->network));
+    if (faults.count == 0)
+        return;
+    Skep__Problem *p = scan_report(s, PROBLEM_NODE_IMPAIRED, "is impaired", "%s%s",
+                                   few_text(s->arena, &faults), advice_on_ports(s, d->network));
+
+    if (d->engine_down)
+        scan_refer(s, p, ENGINE_COMMAND);
 }
 
 static void find_in_certificate(struct scan *s, int64_t issued_ns, int64_t expires_ns)
@@ -126,7 +132,11 @@ void find_in_node(struct scan *s, const void *object)
 
         p->started_at = status->since;
         ((struct finding *)p)->host_answers = answers;
-        if (answers)
+        if (node_lacks_engine(node))
+            scan_refer(s, p, ENGINE_COMMAND);
+        else if (!answers && down && node_reason(node) == REASON(NODE_DOWN))
+            scan_explain(s, p, "Check that the host is on and connected, and then its agent");
+        if (answers || (down && node_reason(node) == REASON(NODE_DOWN)))
             scan_refer(s, p, AGENT_COMMAND);
     } else if (node->description != NULL) {
         find_in_description(s, node->description);

@@ -6,6 +6,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/host_check.h"
+#include "common/model/reason.h"
 #include "common/model/release.h"
 #include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
@@ -14,7 +15,7 @@
 #include "managerd/model/spec.h"
 #include "managerd/store/revisions.h"
 
-enum { SERVICES_MAX = 12, KILL_CLUE_MS = 60 * 1000 };
+enum { SERVICES_MAX = 12, LOGGED_MAX = 6, KILL_CLUE_MS = 60 * 1000 };
 #define CHANGE_RECENT_NS (5 * MINUTE_NS)
 
 struct search {
@@ -85,7 +86,9 @@ static struct clue clue_in(const struct scan *s, const Skep__Service *service)
     const Skep__Problem *p = fault_of(s, service->id);
     struct store_iter it = { 0 };
 
-    if (p != NULL)
+    /* A service that waits for another one is a victim. */
+    if (p != NULL &&
+        !reason_is_dependency(store_verdict(s->arena, s->store, service, s->now_ns).cause.reason))
         return (struct clue){ .object = &service->base, .fact = p->summary };
     if (service->run_state == SKEP__RUN_STATE__RUN_STOPPED)
         return (struct clue){ .object = &service->base, .fact = "is stopped" };
@@ -97,6 +100,8 @@ static struct clue clue_in(const struct scan *s, const Skep__Service *service)
                 ? env->heartbeat(env->dispatcher_ctx, n->id, &(uint64_t){ 0 })
                 : NULL;
 
+        if (n != NULL && n->description != NULL && n->description->engine_down)
+            return (struct clue){ .object = &n->base, .fact = "is a host whose engine is down" };
         if (n != NULL && n->fitness != NULL && check_stops_tasks(n->fitness->fault) &&
             !n->fitness->recovering)
             return (struct clue){ .object = &n->base, .fact = "is a host with a fault" };
@@ -157,6 +162,10 @@ static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
     scan_explain(s, p, "Possible cause: %s %s", object_name(clue.object), clue.fact);
     if (clue.judged)
         offer_rollback(s, p, (const Skep__Service *)clue.object);
+    const Skep__Problem *host = scan_open(s, PROBLEM_NODE_IMPAIRED, object_id(clue.object));
+
+    if (host != NULL && host->command[0] != '\0')
+        scan_refer(s, p, "%s", host->command);
     if (clue.object->descriptor == &skep__node__descriptor)
         scan_refer(s, p, "ctl node inspect --pretty %s", scan_node_word(s, clue.object));
     scan_refer(s, p, "ctl why %s", object_name(clue.object));
@@ -173,16 +182,17 @@ static void tell_of_change(struct scan *s, Skep__Problem *p, const Skep__Service
                                            : revisions_of_service(s->store, service->id);
     size_t i = h != NULL ? h->n_entries - 1 : 0;
 
-    while (i > 0 && (h->entries[i]->scaling || h->entries[i]->created_at > began_ns))
+    while (i > 0 && h->entries[i]->scaling)
         i--;
     const Skep__HistoryEntry *e = i > 0 ? h->entries[i] : NULL;
 
-    if (e == NULL || began_ns - e->created_at >= CHANGE_RECENT_NS ||
+    if (e == NULL || e->created_at > began_ns || began_ns - e->created_at >= CHANGE_RECENT_NS ||
         (r != NULL && r->state == RELEASE(PASSED) && r->number >= e->number))
         return;
-    scan_explain(s, p, "The failures began soon after revision %" PRIu64, e->number);
-    scan_refer(s, p, "ctl %s history %s", stack != NULL ? "stack" : "service",
-               stack != NULL ? shell_quote(s->arena, stack) : s->name);
+    scan_explain(s, p,
+                 "The failures began soon after revision %" PRIu64
+                 "; if the logs blame its code, roll the %s back",
+                 e->number, stack != NULL ? "stack" : "service");
 }
 
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
@@ -190,19 +200,17 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
 {
     struct search c = { .s = s, .services = { service }, .count = 1 };
     const struct clue clue = find_clue(&c, r);
-    struct few behind = { 0 };
+    const char *names = "";
 
     if (clue.object != NULL)
         follow_clue(s, p, clue);
     if (clue.object != NULL || !r->passed_on)
         return;
     scan_explain(s, p, "The cause is not known");
-    for (size_t i = 1; i < c.count; i++)
-        few_add(&behind, object_name(&c.services[i]->base));
-    if (behind.count > 0)
-        scan_detail(s, p, "It may be in %s or behind it, in %s", s->name,
-                    few_text(s->arena, &behind));
     tell_of_change(s, p, service, s->now_ns - (int64_t)r->failing_ms * TEXT_NS_PER_MS);
+    for (size_t i = 0; i < MIN(c.count, (size_t)LOGGED_MAX); i++)
+        names = arena_printf(s->arena, "%s %s", names, object_name(&c.services[i]->base));
+    scan_refer(s, p, "ctl service logs --since 30s --tail 10%s", names);
 }
 
 void find_in_requests(struct scan *s, const void *object)

@@ -5,8 +5,11 @@
 #include <string.h>
 
 #include "common/hash.h"
+#include "common/model/reason.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/spec.h"
+
+enum { EXPLANATION_BYTES_MAX = 200 };
 
 static bool is_id(const void *value, const void *key)
 {
@@ -59,11 +62,18 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
     const char *text = cause->text;
 
     if (t != NULL && strstr(text, task_error(t)) == NULL)
-        text = arena_printf(s->arena, "%s: %s", text, task_error(t));
-    if (t != NULL && t->node_id[0] != '\0')
+        text =
+            arena_printf(s->arena, "%s%s: %s", text,
+                         code == PROBLEM_UPDATE_ROLLED_BACK ? ", after a new task had failed" : "",
+                         task_error(t));
+    if (t != NULL && t->node_id[0] != '\0' && !reason_is_dependency(cause->reason))
         text = arena_printf(s->arena, "%s (on %s)", text, scan_node_name(s, t->node_id));
     Skep__Problem *p = scan_report(s, code, summary, "%s", text);
+    const char *ways_out = strstr(p->explanation, "; ");
 
+    if (ways_out != NULL && strlen(text) > EXPLANATION_BYTES_MAX) /* `why` lists them */
+        p->explanation =
+            arena_printf(s->arena, "%.*s.", (int)(ways_out - p->explanation), p->explanation);
     if (code == PROBLEM_UPDATE_FAILED)
         offer_rollback(s, p, store_service(s->store, s->id));
     scan_refer(s, p, "ctl why %s", s->name);

@@ -705,11 +705,15 @@ TEST(a_slow_leader_pauses_longer_between_checks)
     ck_assert_uint_eq(problems_pause_ms(10, 600000), 0);
 }
 
+#define LOGS "ctl service logs --since 30s --tail 10 "
+
 static const struct {
     const char *api, *node, *health, *text, *command;
 } behind[] = {
-    { .text = "not known. It may be in web or behind it, in api and db.",
-      .command = "ctl why web" },
+    { .text = "not known.", .command = LOGS "web api db" },
+    { .node = "description.engine_down=true",
+      .text = "m2 is a host whose engine",
+      .command = "systemctl status docker" },
     { .health = "FROZEN", .text = "cause: db has a frozen task.", .command = "ctl why db" },
     { .health = "MEMORY_KILL", .text = "db had a process killed", .command = "ctl why db" },
     { "run_state=RUN_STOPPED", .text = "cause: api is stopped.", .command = "ctl why api" },
@@ -722,10 +726,10 @@ static const struct {
     { .node = "fitness.fault=PATH description.hostname=m1",
       .text = "m1 is a host",
       .command = "ctl node inspect --pretty n2" },
-    { .node = "fitness.fault=GATEWAY", .text = "not known", .command = "ctl why web" },
+    { .node = "fitness.fault=GATEWAY", .text = "not known", .command = LOGS "web api db" },
     { "spec.annotations.labels[0].key=com.docker.stack.namespace "
       "spec.annotations.labels[0].value=other",
-      .text = "not known. Run 'ctl why web'.", .command = "ctl why web" },
+      .text = "not known.", .command = LOGS "web" },
 };
 
 TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))

@@ -153,7 +153,7 @@ TEST_LOOP(an_outage_after_a_release_gets_no_rollback, 0, 2)
     noise_percent = 100;
     visit(20);
     const Skep__Problem *p =
-        advises("web", "requests-failing", _i == 0 ? "ctl why web" : "ctl stack history shop");
+        advises("web", "requests-failing", "ctl service logs --since 30s --tail 10 web");
 
     contains(p->explanation, "The cause is not known.");
     ck_assert_int_eq(strstr(p->explanation, "soon after revision 3") != NULL, _i);
