@@ -550,15 +550,11 @@ static int seed_one(const struct seeding *s, struct stored *it, const Skep__Plan
                  cluster_need_level(ctl_context(c), LEVEL_7, "", NULL) == 0)
             checkout_adopt(st->p, known);
     }
-    const bool asked = it->files.count > 0 || (it->sends && it->there != NULL && it->tie == NULL);
     const char *obstacle = edit_obstacle(s, it);
 
-    if (asked && obstacle != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "nothing is sent, because %s; correct it or roll it back first", obstacle);
     if (it->edited && obstacle != NULL)
         edit_put_off(it, obstacle);
-    if (it->edited || asked)
+    if (it->edited || it->files.count > 0 || (it->sends && it->there != NULL && it->tie == NULL))
         edit_order(s, it);
     if ((needs_filling(it) || it->files.count > 0) && client_is_dry(c->client)) {
         (void)fprintf(c->err, "%s would be copied into the volume %s%s\n",
@@ -701,7 +697,7 @@ int seed_volumes(const struct seeding *s, struct err *e)
         rc = check_users(s, it, e);
         if (rc == 0 && s->deployment->protects && it->there != NULL &&
             (it->sends || it->files.count > 0))
-            rc = send_confirm(st, it, ask_digest(st, it), e);
+            rc = send_confirm(st, it, ask_digest(st, it), edit_obstacle(s, it), e);
         needs_node |= needs_filling(it) && it->there == NULL && it->tie == NULL;
     }
     if (rc == 0 && needs_node && !client_is_dry(st->p->ctl->client))

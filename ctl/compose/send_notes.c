@@ -77,7 +77,7 @@ void send_tell(const struct seeding *s, const struct stored *it, const char *nod
 }
 
 int send_confirm(const struct storage *st, const struct stored *it, const char *digest,
-                 struct err *e)
+                 const char *obstacle, struct err *e)
 {
     struct arena *a = &st->p->ctl->arena;
     const struct folder_sent *sent = folder_record_find_sent(&st->record, it->key);
@@ -88,7 +88,11 @@ int send_confirm(const struct storage *st, const struct stored *it, const char *
     bool unchanged =
         digest != NULL && sent != NULL && digest[0] != '\0' && strcmp(digest, sent->content) == 0;
 
-    return consent_ask_or_warn(st->p->ctl, &risk, !unchanged, e);
+    if (obstacle != NULL)
+        risk = arena_printf(a, "%s; %s, so correct it or roll it back first", risk, obstacle);
+    if (obstacle != NULL && !client_is_dry(st->p->ctl->client))
+        return consent_ask(st->p->ctl, &risk, 1, e);
+    return consent_ask_or_warn(st->p->ctl, &risk, !unchanged || obstacle != NULL, e);
 }
 
 void send_tell_way_back(struct ctl *c, const struct stored *it)

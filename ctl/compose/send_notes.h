@@ -8,9 +8,10 @@
 const char *send_options(struct arena *a, const struct stored *it);
 /* Also warns of what was not sent. `node_id` is NULL if the volume was not filled now. */
 void send_tell(const struct seeding *s, const struct stored *it, const char *node_id);
-/* Asks unless the volume's `digest`, which may be NULL, shows that no container's data is lost. */
+/* Asks unless the volume's `digest`, which may be NULL, shows that no container's data is lost.
+ * With an obstacle (edit_order.h), a script needs a yes too. */
 int send_confirm(const struct storage *st, const struct stored *it, const char *digest,
-                 struct err *e) MUST_CHECK;
+                 const char *obstacle, struct err *e) MUST_CHECK;
 /* Names the copy that --send has set aside, if the host reports it soon. */
 void send_tell_way_back(struct ctl *c, const struct stored *it);
 

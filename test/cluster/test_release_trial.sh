@@ -45,7 +45,7 @@ output=$(up 500)
 check "a bad release fails the command" test $? -eq 1
 says "which says who serves" 'former replicas of site_web get its requests' echo "$output"
 eventually 10 "the former replica answers every request" all_answer 200
-refuses "no file is sent meanwhile" 'former replicas of site_web' up 500 --send ./data/colour
+refuses "sending a file meanwhile needs a yes" 'former replicas of site_web' up 500 --send ./data/colour
 refuses "a restart fails its trial" 'paused' lab exec m1 env -C /opt/lasting/site STATUS=500 ctl compose restart web
 eventually 10 "and the former replica answers again" all_answer 200
 

@@ -36,12 +36,15 @@ int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *
                            it->item->name);
     }
     EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        const char *ref = arena_printf(&a, "%s@%s", volume_name(v), v->holder->hostname);
+
         if (v->n_claims > 0 && volume_is_gone(s, v) && !volume_settings_of(s, v).in_use &&
-            (strcmp(volume_name(v), request->name) == 0 || strcmp(v->stack, request->name) == 0))
+            (strcmp(volume_name(v), request->name) == 0 || strcmp(ref, request->name) == 0 ||
+             strcmp(v->stack, request->name) == 0))
             return err_set(e, ERR_PRECONDITION,
                            "volume %.64s is lost, so its backups may be its only copy; to give it "
                            "up, run 'ctl volume rm %.64s' first",
-                           volume_name(v), volume_name(v));
+                           volume_name(v), ref);
     }
     return 0;
 }

@@ -102,7 +102,9 @@ static bool undoes_rotation(const struct release_look *l, const Skep__HistoryEnt
 /* A restart during a pause brings the failed version to the remaining replicas. */
 static bool restarts_unfinished(const struct release_member *m)
 {
-    return m->service->replaced_spec != NULL && way_back_same_version(m->former, m->service->spec);
+    return m->service->replaced_spec != NULL &&
+           way_back_same_version(m->former, m->service->spec) &&
+           !service_specs_agree(m->former, m->service->spec);
 }
 
 /* Begins a release, unless the revision changes nothing that visitors could notice. */

@@ -9,8 +9,6 @@
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/spec.h"
 
-enum { EXPLANATION_BYTES_MAX = 200 };
-
 static bool is_id(const void *value, const void *key)
 {
     return strcmp(value, key) == 0;
@@ -71,7 +69,7 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
     Skep__Problem *p = scan_report(s, code, summary, "%s", text);
     const char *ways_out = strstr(p->explanation, "; ");
 
-    if (ways_out != NULL && strlen(text) > EXPLANATION_BYTES_MAX) /* `why` lists them */
+    if (ways_out != NULL && cause->reason == REASON(VOLUME_UNAVAILABLE)) /* `why` lists them */
         p->explanation =
             arena_printf(s->arena, "%.*s.", (int)(ways_out - p->explanation), p->explanation);
     if (code == PROBLEM_UPDATE_FAILED)

@@ -63,7 +63,7 @@ static void offer_end_of_drain(struct scan *s, Skep__Problem *p, const Skep__Nod
 {
     Skep__NodeUpdateRequest request = SKEP__NODE_UPDATE_REQUEST__INIT;
 
-    if (!node_is_ready(node) || node_unfit_for_tasks(node))
+    if (!node_is_ready(node) || !node_is_drained(node) || node_unfit_for_tasks(node))
         return;
     request.id = node->id;
     request.spec = arena_dup(s->arena, node->spec, sizeof(*node->spec));

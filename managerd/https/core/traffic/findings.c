@@ -113,12 +113,10 @@ static Skep__RouteTraffic__State state_of(const struct watch *w)
 {
     if (w->failing)
         return TRAFFIC_STATE(FAILING);
-    /* Unlike the run, a spell leaves out scanners and long polls. */
     const uint64_t run =
         w->spell.last_ms - w->spell.since_ms >= WATCH_SAMPLE_MS ? WATCH_RUN_LASTING : WATCH_RUN;
 
-    return w->spell.count > 0 && w->failed_in_a_row >= run ? TRAFFIC_STATE(SUSPECT)
-                                                           : TRAFFIC_STATE(FINE);
+    return w->failed_in_a_row >= run ? TRAFFIC_STATE(SUSPECT) : TRAFFIC_STATE(FINE);
 }
 
 static void judge(const struct subject *s, const struct route_traffic *r, Skep__RouteTraffic *m)

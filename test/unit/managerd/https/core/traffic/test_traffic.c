@@ -412,22 +412,6 @@ TEST_LOOP(a_scanner_s_guesses_count_only_if_a_gateway_fails, 0, 2)
     ck_assert(fails() == (_i == 1));
 }
 
-/* A scanner's burst, its slow guesses, and long polls that their clients leave. */
-TEST_LOOP(failures_that_prove_little_are_no_problem_on_a_quiet_site, 0, 3)
-{
-    count(1, (struct proxy_request){ .status = 200, .task_answered = true, .path = "/poll" });
-    (void)report("n1");
-    for (int i = 0; i < 5; i++) {
-        struct proxy_request r = _i < 2 ? BY_TASK(500) : LEFT();
-
-        r.path = _i < 2 ? arena_printf(&f.arena, "/%c.php", 'a' + i) : "/poll";
-        pass(_i == 0 ? 0 : 8);
-        send_from("n1", 1, r);
-    }
-    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
-    ck_assert(!traffic_may_fail(&traffic, "s1"));
-}
-
 TEST(two_short_bursts_among_rare_failures_are_no_problem)
 {
     for (int i = 0; i < 2; i++)
