@@ -56,10 +56,10 @@ static void add_copy(struct ways *w, bool beside_mirror)
     /* The time of a superseded copy does not tell how old its data is. */
     if (c->role == ROLE(SUPERSEDED))
         add(w, 0,
-            arena_printf(
-                w->arena,
-                "run 'ctl volume failover %s --from %.12s' to use the superseded copy on %s",
-                w->ref, c->id, c->host->hostname));
+            arena_printf(w->arena,
+                         "run 'ctl volume failover %s --from %.12s' to use the superseded copy on "
+                         "%s, which may have other data",
+                         w->ref, c->id, c->host->hostname));
     else
         add(w, c->taken_at,
             arena_printf(w->arena,

@@ -15,6 +15,25 @@ static bool has_replaced(const Skep__VolumeOperation *op, const Skep__BackupReco
            (op->ended_at == 0 || r == NULL || r->succeeded_at < op->started_at);
 }
 
+/* Unlike restore_unsaved(), this also finds a restore whose volume was replaced since. */
+static bool names_restore(const struct store *s, const struct backup_item *it, const char *name)
+{
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
+        if (it->record != NULL && it->record->succeeded_at >= run->started_at)
+            continue;
+        for (size_t i = 0; i < run->n_steps; i++) {
+            const Skep__BackupStep *step = run->steps[i];
+
+            if (step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE &&
+                step->state == SKEP__BACKUP_STEP__STATE__DONE &&
+                strcmp(step->snapshot->item->path, it->item->path) == 0 &&
+                backup_item_is_named(it->item, name))
+                return true;
+        }
+    }
+    return false;
+}
+
 int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *request,
                         struct err *e)
 {
@@ -28,6 +47,7 @@ int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *
                                                has_replaced(it->volume->last_move, it->record));
 
         if ((replaced && (named || strcmp(it->item->service, request->name) == 0)) ||
+            (it->volume != NULL && names_restore(s, it, request->name)) ||
             (restored != NULL &&
              (named || strncmp(restored->run_id, request->name, strlen(request->name)) == 0)))
             return err_set(e, ERR_PRECONDITION,

@@ -163,6 +163,7 @@ TEST_LOOP(seeds_of_months_that_have_failed_pass, 0, 23)
         72039938, /* the last state with a stack is that of a failed recovery */
         5426705111170,  23499888394099, /* such a state must not push out the one before it */
         21139647132079,                 /* `backup rm` names a lost volume whose stack is down */
+        39172337389463,                 /* `backup rm` after a restore and `down -v` */
         5426705110956,                  /* a volume with a problem is left behind, and used again */
     };
 
