@@ -182,7 +182,7 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
                 (copy->role == ROLE(STANDBY) || copy->role == ROLE(MOVED_AWAY)))
                 lost_writes_of_copy(c, copy, "Later writes are not in it");
         }
-        if (d.second != NULL && strcmp(d.second->id, node->id) != 0)
+        if (d.mirror != NULL && d.second != NULL && strcmp(d.second->id, node->id) != 0)
             tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
     }
 }

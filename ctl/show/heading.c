@@ -69,7 +69,7 @@ void heading_begin(struct ctl *c, const char *kind, const char *name, bool folds
     h.held = open_memstream(&h.held_text, &h.held_size);
     ASSERT(h.held != NULL);
     c->out = h.watched_out;
-    c->err = silence.terminal = watched(c->err);
+    silence.terminal = c->err = watched(c->err);
 }
 
 FILE *heading_routine(const struct ctl *c)
@@ -90,7 +90,7 @@ void heading_end(struct ctl *c, bool succeeded)
     (void)fclose(c->err);
     (void)fclose(h.held);
     c->out = h.out;
-    c->err = c->context.warnings = silence.terminal = h.err;
+    silence.terminal = c->err = c->context.warnings = h.err;
     if (!h.line_ended)
         (void)fputs(succeeded ? ": nothing has changed\n" : "\n", c->err);
     else if (!h.has_news) /* the other lines may have told of a new image or a verdict */
