@@ -135,7 +135,8 @@ void find_in_node(struct scan *s, const void *object)
         if (node_lacks_engine(node))
             scan_refer(s, p, ENGINE_COMMAND);
         else if (!answers && down && node_reason(node) == REASON(NODE_DOWN))
-            scan_explain(s, p, "Check that the host is on and connected, and then its agent");
+            scan_explain(s, p,
+                         "Check that the host is on and connected, and then run the command there");
         if (answers || (down && node_reason(node) == REASON(NODE_DOWN)))
             scan_refer(s, p, AGENT_COMMAND);
     } else if (node->description != NULL) {

@@ -162,7 +162,9 @@ static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
     scan_explain(s, p, "Possible cause: %s %s", object_name(clue.object), clue.fact);
     if (clue.judged)
         offer_rollback(s, p, (const Skep__Service *)clue.object);
-    const Skep__Problem *host = scan_open(s, PROBLEM_NODE_IMPAIRED, object_id(clue.object));
+    const char *id = object_id(clue.object);
+    const Skep__Problem *host =
+        scan_open(s, PROBLEM_NODE_UNFIT, id) ?: scan_open(s, PROBLEM_NODE_IMPAIRED, id);
 
     if (host != NULL && host->command[0] != '\0')
         scan_refer(s, p, "%s", host->command);

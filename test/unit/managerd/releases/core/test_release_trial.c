@@ -236,6 +236,7 @@ TEST(a_correction_replaces_the_rejected_replica_before_the_former_one)
     for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, "web")->id, &it);
          t != NULL; t = store_iter_next(&it))
         last = task_is_live(t) && t->slot == 2 ? t : last;
+    ck_assert_ptr_nonnull(last);
     ck_assert(world_task_end(w, last->id, SKEP__TASK_STATE__TASK_FAILED));
     world_run_ms(w, 200);
     send("web", "bad:3", SITE);

@@ -286,7 +286,7 @@ static Skep__TimelineEntry *of_stack(Skep__TimelineEntry__Type type, const char 
 static const struct {
     Skep__TimelineEntry__Type type;
     const char *stack;
-    uint32_t count; /* of the latest entry */
+    size_t count; /* of the latest entry */
 } between[] = {
     { TYPE(RELEASE), "shop", 5 }, { TYPE(FAILOVER), "shop", 5 }, { TYPE(MOVE), "", 10 },
     { TYPE(VERDICT), "", 10 },    { TYPE(ADDRESS), "", 10 },     { TYPE(RELEASE), "blog", 10 },
