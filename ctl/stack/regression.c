@@ -90,7 +90,7 @@ int regression_check_images(const struct deployment *d, struct err *e)
             continue;
         uint64_t number = failed_in(c, h, s->id, image);
         bool reused = d->builds && !flags_bool(c->flags, "build") && image_name_is_cluster(image);
-        const char *advice = reused ? "; if you have changed its source, deploy with --build" : "";
+        const char *advice = reused ? "; if you have changed its source, run 'up --build'" : "";
 
         if (number != 0)
             strings_add(&c->arena, &risks,

@@ -9,6 +9,7 @@
 #include "managerd/releases/core/look.h"
 
 #define CRASHES_NS (600 * TEXT_NS_PER_S) /* two within this time are a habit */
+#define STOPPED_NS (120 * TEXT_NS_PER_S) /* a baseline no longer shows an earlier stop */
 #define START_NS (600 * TEXT_NS_PER_S)   /* for tasks that no update gives a deadline */
 
 enum { TASKS_NOTED_MAX = 4 };
@@ -40,11 +41,25 @@ static bool is_idle(const Skep__Service *s, const Skep__ServiceSpec *spec)
             spec->replicated->replicas == 0);
 }
 
+bool release_member_was_stopped(const struct release_look *l, const struct release_member *m)
+{
+    struct store_iter it;
+
+    EACH_TASK (t, l, m, it) {
+        if (t->running_at != 0 && task_state(t) == SKEP__TASK_STATE__TASK_SHUTDOWN &&
+            t->status->applied_at > l->release->started_at - STOPPED_NS &&
+            (t->start_count < m->service->start_count ||
+             m->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE))
+            return true;
+    }
+    return false;
+}
+
 bool release_member_ails(const struct release_look *l, const struct release_member *m)
 {
     struct store_iter it;
     size_t crashes = 0;
-    bool served = false;
+    bool served = release_member_was_stopped(l, m);
 
     if (m->former == NULL || m->runs_once || m->former->schedule != NULL ||
         is_idle(m->service, m->former))

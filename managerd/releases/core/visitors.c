@@ -70,7 +70,10 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
                         l->env->wall_ns - base->created_at < ECHO_MS * TEXT_NS_PER_MS;
     const uint64_t now_ms = l->env->now_ms;
     uint64_t all = 0, failing = 0;
+    bool stopped = false; /* the failures meanwhile say nothing about the former version */
 
+    EACH_MEMBER (m, l)
+        stopped |= release_member_was_stopped(l, m);
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         Skep__RouteBaseline *b = MESSAGE_NEW(l->arena, route_baseline);
         const uint64_t weight = recent_since(v->recent, ago(l, WEIGHT_MS)).requests;
@@ -81,6 +84,8 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
 
         if (echoes && (last.requests == 0 || last.failed < last.requests))
             b->failing_ppm = MIN(b->failing_ppm, (uint32_t)FAILING_PPM);
+        if (stopped)
+            b->failing_ppm = MIN(b->failing_ppm, (uint32_t)UNKNOWN_PPM);
         LIST_ADD(l->arena, l->release->n_baselines, l->release->baselines, b);
         all += weight;
         failing += b->failing_ppm > FAILING_PPM ? weight : 0;

@@ -268,3 +268,17 @@ TEST_LOOP(a_release_without_a_new_server_is_judged_too, 0, 2)
     noise_percent = 100;
     ends_as(RELEASE(TAKEN_BACK), "requests");
 }
+
+/* `up --send` stops the service just before it deploys. */
+TEST_LOOP(an_operators_stop_does_not_count_against_the_former_version, 0, 4)
+{
+    ck_assert_int_eq(world_service_run(w, "web", true), 0);
+    visit(_i < 2 ? 5 : 20);
+    ck_assert_int_eq(world_service_run(w, "web", false), 0);
+    visit(_i % 2);
+    failed_seconds = 0;
+    send("web", "bad:2", WEB);
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    has_image("web", "web:1");
+    ck_assert_uint_le(failed_seconds, 15);
+}
