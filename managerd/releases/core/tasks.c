@@ -41,25 +41,26 @@ static bool is_idle(const Skep__Service *s, const Skep__ServiceSpec *spec)
             spec->replicated->replicas == 0);
 }
 
-bool release_member_was_stopped(const struct release_look *l, const struct release_member *m)
+int64_t release_member_stopped_at(const struct release_look *l, const struct release_member *m)
 {
+    const bool active = m->service->run_state == SKEP__RUN_STATE__RUN_ACTIVE;
+    int64_t at_ns = INT64_MAX;
     struct store_iter it;
 
     EACH_TASK (t, l, m, it) {
         if (t->running_at != 0 && task_state(t) == SKEP__TASK_STATE__TASK_SHUTDOWN &&
             t->status->applied_at > l->release->started_at - STOPPED_NS &&
-            (t->start_count < m->service->start_count ||
-             m->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE))
-            return true;
+            (active ? t->start_count < m->service->start_count : m->changed))
+            at_ns = MIN(at_ns, t->status->applied_at);
     }
-    return false;
+    return at_ns;
 }
 
 bool release_member_ails(const struct release_look *l, const struct release_member *m)
 {
     struct store_iter it;
     size_t crashes = 0;
-    bool served = release_member_was_stopped(l, m);
+    bool served = release_member_stopped_at(l, m) != INT64_MAX;
 
     if (m->former == NULL || m->runs_once || m->former->schedule != NULL ||
         is_idle(m->service, m->former))

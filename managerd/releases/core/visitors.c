@@ -13,6 +13,7 @@ enum {
     FAILING_PPM = PPM / 3,   /* the route cannot tell whether a release is worse */
     WEIGHT_MS = 15 * 60 * 1000,
     ECHO_MS = 120 * 1000,
+    STOPPING_MS = 12 * 1000, /* a task gets no requests during its usual grace period */
     PRESENT_MS = 10 * 1000,
     TREND_MS = 2 * RELEASE_CONFIRM_MS,
     GLIMPSE_MIN = 3,
@@ -70,22 +71,28 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
                         l->env->wall_ns - base->created_at < ECHO_MS * TEXT_NS_PER_MS;
     const uint64_t now_ms = l->env->now_ms;
     uint64_t all = 0, failing = 0;
-    bool stopped = false; /* the failures meanwhile say nothing about the former version */
+    int64_t stopped_ns = INT64_MAX;
 
     EACH_MEMBER (m, l)
-        stopped |= release_member_was_stopped(l, m);
+        stopped_ns = MIN(stopped_ns, release_member_stopped_at(l, m));
+    /* What has failed since a stop says nothing about the former version. */
+    const uint64_t until_ms =
+        stopped_ns > l->env->wall_ns
+            ? now_ms
+            : ago(l, (uint64_t)(l->env->wall_ns - stopped_ns) / TEXT_NS_PER_MS + STOPPING_MS);
+
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         Skep__RouteBaseline *b = MESSAGE_NEW(l->arena, route_baseline);
         const uint64_t weight = recent_since(v->recent, ago(l, WEIGHT_MS)).requests;
+        const struct recent before =
+            until_ms < now_ms ? recent_until(v->recent, until_ms) : *v->recent;
 
         b->route = (char *)v->route;
-        b->failing_ppm = recent_baseline_ppm(v->recent, now_ms);
+        b->failing_ppm = recent_baseline_ppm(&before, until_ms);
         const struct recent_count last = recent_since(v->recent, ago(l, PRESENT_MS));
 
         if (echoes && (last.requests == 0 || last.failed < last.requests))
             b->failing_ppm = MIN(b->failing_ppm, (uint32_t)FAILING_PPM);
-        if (stopped)
-            b->failing_ppm = MIN(b->failing_ppm, (uint32_t)UNKNOWN_PPM);
         LIST_ADD(l->arena, l->release->n_baselines, l->release->baselines, b);
         all += weight;
         failing += b->failing_ppm > FAILING_PPM ? weight : 0;

@@ -51,6 +51,17 @@ static struct recent_count sum(const struct recent *r, size_t first, size_t end,
     return count;
 }
 
+struct recent recent_until(const struct recent *r, uint64_t until_ms)
+{
+    struct recent before = { 0 };
+
+    for (size_t i = 0, kept = 0; i < RECENT_SLOTS; i++) {
+        if (r->slots[i].reported_ms <= until_ms)
+            before.slots[kept++] = r->slots[i];
+    }
+    return before;
+}
+
 struct recent_count recent_since(const struct recent *r, uint64_t from_ms)
 {
     return sum(r, 0, RECENT_SLOTS, from_ms);

@@ -21,6 +21,8 @@ struct recent_count {
 
 void recent_add(struct recent *r, const struct traffic_counts *c, uint64_t span_ms,
                 uint64_t now_ms);
+/* Returns a copy without what was reported after that time. */
+struct recent recent_until(const struct recent *r, uint64_t until_ms);
 struct recent_count recent_since(const struct recent *r, uint64_t from_ms);
 /* Counts the requests since window_ms, and earlier ones since from_ms until there are `least`. */
 struct recent_count recent_latest(const struct recent *r, uint64_t from_ms, uint64_t window_ms,

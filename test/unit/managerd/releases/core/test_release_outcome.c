@@ -282,3 +282,25 @@ TEST_LOOP(an_operators_stop_does_not_count_against_the_former_version, 0, 4)
     has_image("web", "web:1");
     ck_assert_uint_le(failed_seconds, 15);
 }
+
+TEST(a_stop_does_not_hide_that_the_site_failed_before)
+{
+    noise_percent = 100;
+    visit(40);
+    ck_assert_int_eq(world_service_run(w, "web", true), 0);
+    visit(5);
+    ck_assert_int_eq(world_service_run(w, "web", false), 0);
+    send("web", "web:2", WEB);
+    noise_percent = 60;
+    visit(90);
+    has_image("web", "web:2");
+}
+
+TEST(a_service_that_stays_stopped_does_not_condemn_the_release_of_another)
+{
+    ck_assert_int_eq(world_service_run(w, "web", true), 0);
+    visit(20);
+    send("worker", "worker:2", "");
+    visit(90);
+    has_image("worker", "worker:2");
+}
