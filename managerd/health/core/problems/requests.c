@@ -235,6 +235,8 @@ void find_in_requests(struct scan *s, const void *object)
                      alone ? " through " : "", r->hosts),
         "%s%s%s", r->summary, r->passed_on ? "" : ": ", r->passed_on ? "" : r->causes[0]);
 
+    if (r->passed_on)
+        scan_detail(s, p, "%s", r->causes[0]);
     if (alone)
         scan_refer(s, p, "ctl network check");
     else
