@@ -62,6 +62,24 @@ static const char *obstacle_of(const struct release_look *l, const struct releas
     return NULL;
 }
 
+static bool has_removed_data(const struct release_look *l)
+{
+    const Skep__HistoryEntry *base = NULL;
+
+    for (size_t i = 0; i < l->history->n_entries; i++)
+        base = l->history->entries[i]->number == l->release->base_number ? l->history->entries[i]
+                                                                         : base;
+    for (size_t i = 0; base != NULL && i < base->n_members; i++) {
+        const Skep__HistoryMember *m = base->members[i];
+        const Skep__Revision *r = store_revision(l->env->store, m->service_id, m->spec_version);
+
+        if (r != NULL && store_service_named(l->env->store, m->name) == NULL &&
+            way_back_data_path(r->spec) != NULL)
+            return true;
+    }
+    return false;
+}
+
 static bool shares_route(struct arena *a, const Skep__HttpsSpec *x, const Skep__HttpsSpec *y)
 {
     struct route *xs = NULL, *ys = NULL;
@@ -256,9 +274,12 @@ void release_take_back(const struct release_look *l, struct store_tx *tx)
         way.partial |= way.obstacles[m - l->members] != NULL;
     }
     EACH_MEMBER (m, l) {
-        if (way.partial && m->former == NULL && !m->runs_once &&
-            way.obstacles[m - l->members] == NULL)
+        if (!way.partial || m->runs_once || way.obstacles[m - l->members] != NULL)
+            continue;
+        if (m->former == NULL)
             way.obstacles[m - l->members] = "a service that stays may need it";
+        else if (m->changed && has_removed_data(l))
+            way.obstacles[m - l->members] = "its former version may need a removed service";
     }
     const struct rollback_choice choice = {
         .number = l->release->base_number,

@@ -304,3 +304,21 @@ TEST(a_service_that_stays_stopped_does_not_condemn_the_release_of_another)
     visit(90);
     has_image("worker", "worker:2");
 }
+
+TEST(nothing_returns_to_a_version_whose_database_was_renamed)
+{
+    const char *data = "task.container.mounts[0].type=BIND task.container.mounts[0].source=/db "
+                       "task.container.mounts[0].target=/db";
+
+    send("db", "db:1", data);
+    ends_as(RELEASE(PASSED), "");
+    store_tx_author(w->tx, "operator", 7);
+    ck_assert_int_eq(world_service_remove(w, "db"), 0);
+    store_tx_author(w->tx, "operator", 7);
+    send("store", "db:1", data);
+    store_tx_author(w->tx, "operator", 7);
+    send("web", "bad:2", WEB);
+    ends_as(RELEASE(FAILED), "requests");
+    has_image("web", "bad:2");
+    ck_assert(service_is_paused(world_service(w, "web")));
+}
