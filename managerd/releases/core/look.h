@@ -87,8 +87,8 @@ bool release_doubts_hosts(const struct core_env *env, uint64_t since_ms);
 
 /* ---- tasks.c ---- */
 
-/* Returns when the service stopped, if that was for the release, as with `up --send`, or it was
- * started again just before. Otherwise returns INT64_MAX. */
+/* Returns when the service may have begun to stop, if that was for the release, as with `up
+ * --send`, or it was started again just before. Otherwise returns INT64_MAX. */
 int64_t release_member_stopped_at(const struct release_look *l, const struct release_member *m);
 /* Tells whether the former version did not work. Ask when the release begins. */
 bool release_member_ails(const struct release_look *l, const struct release_member *m);

@@ -74,7 +74,8 @@ static bool has_removed_data(const struct release_look *l)
         const Skep__Revision *r = store_revision(l->env->store, m->service_id, m->spec_version);
 
         if (r != NULL && store_service_named(l->env->store, m->name) == NULL &&
-            way_back_data_path(r->spec) != NULL)
+            way_back_data_path(r->spec) != NULL && r->spec->schedule == NULL &&
+            !may_be_migration(r->spec))
             return true;
     }
     return false;

@@ -51,7 +51,7 @@ int64_t release_member_stopped_at(const struct release_look *l, const struct rel
         if (t->running_at != 0 && task_state(t) == SKEP__TASK_STATE__TASK_SHUTDOWN &&
             t->status->applied_at > l->release->started_at - STOPPED_NS &&
             (active ? t->start_count < m->service->start_count : m->changed))
-            at_ns = MIN(at_ns, t->status->applied_at);
+            at_ns = MIN(at_ns, t->status->applied_at - service_stop_limit_ns(m->former));
     }
     return at_ns;
 }

@@ -13,7 +13,6 @@ enum {
     FAILING_PPM = PPM / 3,   /* the route cannot tell whether a release is worse */
     WEIGHT_MS = 15 * 60 * 1000,
     ECHO_MS = 120 * 1000,
-    STOPPING_MS = 12 * 1000, /* a task gets no requests during its usual grace period */
     PRESENT_MS = 10 * 1000,
     TREND_MS = 2 * RELEASE_CONFIRM_MS,
     GLIMPSE_MIN = 3,
@@ -79,7 +78,7 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
     const uint64_t until_ms =
         stopped_ns > l->env->wall_ns
             ? now_ms
-            : ago(l, (uint64_t)(l->env->wall_ns - stopped_ns) / TEXT_NS_PER_MS + STOPPING_MS);
+            : ago(l, (uint64_t)(l->env->wall_ns - stopped_ns) / TEXT_NS_PER_MS);
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         Skep__RouteBaseline *b = MESSAGE_NEW(l->arena, route_baseline);
