@@ -524,13 +524,15 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
     const char *who = f->task != NULL ? why_task_label(w->a, f, f->task) : service_name(f->service);
     const char *state = slots->serving_count > 0 ? "has a problem" : "does not work";
     const char *caveat = w->worst != NULL ? problem_headline(w->a, w->worst) : w->caveat;
+    const bool is_doubtful = is_critical(w->worst) ||
+                             (w->worst != NULL && strcmp(w->worst->code, "requests-failing") == 0);
 
     if (w->unheard != NULL)
         return arena_printf(w->a, "%s has a problem: it %s", who, w->unheard->summary);
     if (w->status <= WHY_OK && caveat != NULL)
         return arena_printf(w->a, "%s %s: %s, but %s", who,
-                            is_critical(w->worst) ? "may have a problem" : "works",
-                            good_news(w, slots), caveat);
+                            is_doubtful ? "may have a problem" : "works", good_news(w, slots),
+                            caveat);
     if (w->status == WHY_WAITING && w->worst != NULL)
         return arena_printf(w->a, "%s is waiting: %s, and %s", who, w->verdict, caveat);
     if (w->status <= WHY_OK)

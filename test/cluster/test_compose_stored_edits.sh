@@ -122,7 +122,7 @@ says "an edit is left to a later up" 'does not answer; run .* again' eval 'compo
 lab resume m1 dockerd
 eventually 30 "neither has stopped the service" compose exec -T web grep v3 /src/code
 laptop 'echo v3 >src/code; sed -i "s/^    image: busybox/    image: absent/" compose.yaml'
-refuses "a rejected task has a way back" 'Next: ctl stack rollback' compose up -d
+refuses "a rejected task gets a next command" 'Next: ctl (stack rollback|why site_web)' compose up -d
 
 # ---- one file beside a database ----
 
