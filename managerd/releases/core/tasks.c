@@ -9,7 +9,7 @@
 #include "managerd/releases/core/look.h"
 
 #define CRASHES_NS (600 * TEXT_NS_PER_S) /* two within this time are a habit */
-#define STOPPED_NS (120 * TEXT_NS_PER_S) /* a baseline no longer shows an earlier stop */
+#define STOPPED_NS (30 * TEXT_NS_PER_S)  /* an earlier stop is no part of the release */
 #define START_NS (600 * TEXT_NS_PER_S)   /* for tasks that no update gives a deadline */
 
 enum { TASKS_NOTED_MAX = 4 };

@@ -87,7 +87,8 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
             until_ms < now_ms ? recent_until(v->recent, until_ms) : *v->recent;
 
         b->route = (char *)v->route;
-        b->failing_ppm = recent_baseline_ppm(&before, until_ms);
+        b->failing_ppm =
+            MIN(recent_baseline_ppm(&before, until_ms), recent_baseline_ppm(v->recent, now_ms));
         const struct recent_count last = recent_since(v->recent, ago(l, PRESENT_MS));
 
         if (echoes && (last.requests == 0 || last.failed < last.requests))
