@@ -117,14 +117,13 @@ static int set_from_label(struct arena *a, const struct field *f, const char *va
     const char *separators = f->parse == parse_response_header ? "\r\n" : SEPARATORS;
 
     if (f->flag.kind == FLAG_BOOL) {
-        const bool negated = f->apply == apply_http2;
-        bool on = negated;
+        bool on = false;
 
         if (value[0] != '\0' && text_parse_bool(value, &on, NULL) < 0)
             return err_set(e, ERR_INVALID,
                            "invalid value \"%.80s\" of the label %s: use true or false", value,
                            label_key(a, f));
-        *(protobuf_c_boolean *)field_member(m, d->offset) = on != negated;
+        *(protobuf_c_boolean *)field_member(m, d->offset) = on;
         if (field_is_switch(f) && value[0] != '\0')
             *(int *)field_member(m, d->offset) = f->words[on].value;
         return 0;
@@ -192,13 +191,6 @@ int apply_annotations(struct edit *c, const struct field *f, ProtobufCMessage *m
     int rc = edit_plain(c, f, m, e);
 
     return rc < 0 ? rc : https_follow_labels(c->arena, before, spec, e);
-}
-
-int apply_http2(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)
-{
-    (void)e;
-    ((Skep__HttpsSpec *)m)->no_http2 = !flags_bool(c->flags, f->flag.name);
-    return 0;
 }
 
 int apply_https(struct edit *c, const struct field *f, ProtobufCMessage *m, struct err *e)

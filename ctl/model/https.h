@@ -19,7 +19,6 @@ int https_follow_labels(struct arena *a, const Skep__Annotations *before, Skep__
 void https_remove(Skep__ServiceSpec *spec);
 
 field_apply_fn apply_annotations, apply_https, apply_https_list, apply_no_basic_auth;
-field_apply_fn apply_http2;
 field_parse_fn parse_route, parse_redirect, parse_allowed, parse_response_header;
 
 #endif

@@ -147,6 +147,9 @@ const struct word words_inits[] = { { SKEP__CONTAINER_SPEC__INIT__INIT_FALSE, "f
 const struct word words_https_waits[] = { { SKEP__HTTPS_SPEC__WAIT__WAIT_NEVER, "false" },
                                           { SKEP__HTTPS_SPEC__WAIT__WAIT_ALWAYS, "true" },
                                           { 0 } };
+const struct word words_https_http2[] = { { SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER, "false" },
+                                          { SKEP__HTTPS_SPEC__HTTP2__HTTP2_ALWAYS, "true" },
+                                          { 0 } };
 const struct word words_orders[] = { { SKEP__UPDATE_ORDER__ORDER_STOP_FIRST, "stop-first" },
                                      { SKEP__UPDATE_ORDER__ORDER_START_FIRST, "start-first" },
                                      { SKEP__UPDATE_ORDER__ORDER_AUTO, "auto" },

@@ -19,7 +19,7 @@ extern const struct word words_mount_types[], words_restart_conditions[], words_
 extern const struct word words_dependency_conditions[], words_strategies[],
     words_unhealthy_actions[];
 extern const struct word words_overlaps[], words_missed[], words_rebalance_modes[], words_inits[],
-    words_https_waits[];
+    words_https_waits[], words_https_http2[];
 
 /* Returns "unknown" for a value that the list lacks. */
 const char *words_text(const struct word *words, int value);

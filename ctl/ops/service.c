@@ -79,9 +79,10 @@ static int check_effective(struct context *c, const Skep__ServiceSpec *spec, str
         if (k->mounts[i]->volume_shared)
             return cluster_need_level(c, LEVEL_8, "a volume with shared files", e);
     }
-    if (spec->https != NULL && (spec->https->compress || spec->https->no_http2))
-        return cluster_need_level(
-            c, LEVEL_8, spec->https->compress ? "--https-compress" : "--https-http2=false", e);
+    if (spec->https != NULL &&
+        (spec->https->compress || spec->https->http2 != SKEP__HTTPS_SPEC__HTTP2__HTTP2_UNLESS_GIT))
+        return cluster_need_level(c, LEVEL_8,
+                                  spec->https->compress ? "--https-compress" : "--https-http2", e);
     if (spec->https != NULL && spec->https->wait != SKEP__HTTPS_SPEC__WAIT__WAIT_IF_PROTECTED)
         return cluster_need_level(c, LEVEL_8, "--https-wait", e);
     if (spec->mirror != NULL)

@@ -93,7 +93,7 @@ static const char *read_options(struct arena *a, const Skep__HttpsSpec *https,
         return "a value of --https-header is invalid";
     s->header_count = https->n_headers;
     s->compresses = https->compress;
-    s->prefers_http1 = https->no_http2;
+    s->prefers_http1 = https->http2 == SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER;
     s->sticky = https->sticky;
     s->strips_prefix = https->strip_prefix;
     s->hides_password = https->hide_password;

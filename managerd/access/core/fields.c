@@ -54,7 +54,7 @@ static const struct {
     { "Dependency", "service condition optional" },
     { "HttpsSpec",
       "routes redirects certificate basic_auth allow sticky strip_prefix headers task_tls "
-      "hide_password wait compress no_http2 error_page maintenance_page" },
+      "hide_password wait compress http2 error_page maintenance_page" },
     { "BackupSpec", "before dump schedule volumes" },
     { "NetworkSpec", "annotations driver ipv6 internal attachable ipam scope" },
     { "IpamConfig", "subnet range gateway reserved" },

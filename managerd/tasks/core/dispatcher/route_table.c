@@ -54,7 +54,8 @@ static void add_services(struct route_table *t, const struct store *s)
             continue;
         entry.id = service->id;
         entry.https = arena_dup(&t->arena, service->spec->https, sizeof(*entry.https));
-        entry.https->no_http2 |= serves_git(service);
+        if (entry.https->http2 == SKEP__HTTPS_SPEC__HTTP2__HTTP2_UNLESS_GIT && serves_git(service))
+            entry.https->http2 = SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER;
         const Skep__Secret *users = routes_secret(s, entry.https->basic_auth);
 
         if (users != NULL && route_users_read(&t->arena, users->spec->data, &entry, NULL) < 0)

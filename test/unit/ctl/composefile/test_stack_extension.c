@@ -157,12 +157,15 @@ TEST_LOOP(a_file_keeps_the_clients_address_on_its_ingress_ports, 0, 2)
                                                    : SKEP__SOURCE_POLICY__SOURCE_PRESERVE);
 }
 
-TEST(only_false_switches_http2_off)
+TEST(http2_is_off_on_or_left_to_the_leader)
 {
     static const char *const settings[] = { "x-skep: {https: 'a.test:80', https_http2: %}",
                                             "deploy: {labels: {io.skep.https: 'a.test:80', "
                                             "io.skep.https-http2: '%'}}" };
     static const char *const values[] = { "false", "true", "" };
+    static const int results[] = { SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER,
+                                   SKEP__HTTPS_SPEC__HTTP2__HTTP2_ALWAYS,
+                                   SKEP__HTTPS_SPEC__HTTP2__HTTP2_UNLESS_GIT };
 
     for (size_t s = 0; s < ARRAY_LEN(settings); s++) {
         const char *at = strchr(settings[s], '%');
@@ -170,8 +173,8 @@ TEST(only_false_switches_http2_off)
         for (size_t v = 0; v < 2 + s; v++) {
             file_text = arena_printf(&ctl.arena, "services: {web: {image: x, %.*s%s%s}}",
                                      (int)(at - settings[s]), settings[s], values[v], at + 1);
-            ck_assert_int_eq(spec_in_stack()->https->no_http2, v == 0);
-            ck_assert_int_eq(spec_in_project()->https->no_http2, v == 0);
+            ck_assert_int_eq(spec_in_stack()->https->http2, results[v]);
+            ck_assert_int_eq(spec_in_project()->https->http2, results[v]);
         }
     }
 }

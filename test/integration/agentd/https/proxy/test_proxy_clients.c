@@ -69,7 +69,8 @@ TEST(the_health_names_the_version)
 
 TEST(one_service_switches_http2_off_for_its_names_alone)
 {
-    proxy_rig_service(&rig, "a.test/git:8000,*.w.test:8000", 1)->https->no_http2 = true;
+    proxy_rig_service(&rig, "a.test/git:8000,*.w.test:8000", 1)->https->http2 =
+        SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER;
     (void)proxy_rig_service(&rig, "a.test:8000,a.test/rpc:9000,b.test:8000,own.w.test:8000", 2);
     apply();
     HAS(REQUEST("https://a.test/git"), "HTTP/1.1 200");
@@ -77,7 +78,7 @@ TEST(one_service_switches_http2_off_for_its_names_alone)
     HAS(REQUEST("https://x.w.test/"), "HTTP/1.1 200");
     HAS(REQUEST("https://b.test/"), "HTTP/2 200");
     HAS(REQUEST("https://own.w.test/"), "HTTP/2 200");
-    rig.routes.services[0]->https->no_http2 = false;
+    rig.routes.services[0]->https->http2 = SKEP__HTTPS_SPEC__HTTP2__HTTP2_ALWAYS;
     apply();
     HAS(REQUEST("https://a.test/git"), "HTTP/2 200");
 }
@@ -85,7 +86,7 @@ TEST(one_service_switches_http2_off_for_its_names_alone)
 TEST(the_connection_of_another_name_does_not_bring_http2_back)
 {
     (void)proxy_rig_service(&rig, "a.test:8000,b.test:8000", 1);
-    proxy_rig_service(&rig, "c.test:8000", 2)->https->no_http2 = true;
+    proxy_rig_service(&rig, "c.test:8000", 2)->https->http2 = SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER;
     apply();
     HAS(REQUEST("https://a.test/", .headers = { "Host: c.test" }), "HTTP/2 421");
     HAS(REQUEST("https://a.test/", .headers = { "Host: c.test" }, .http1 = true), "HTTP/1.1 200");
@@ -104,7 +105,8 @@ TEST(grpc_keeps_http2)
     Skep__HttpsSpec *https = proxy_rig_service(&rig, "a.test:9000", 1)->https;
     struct child child;
 
-    https->no_http2 = https->compress = true;
+    https->compress = true;
+    https->http2 = SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER;
     apply();
     ck_assert_int_eq(spawn_run(&s, &(struct spawn_watch){ 0 }, &child, NULL), 0);
     ck_assert_int_eq(child.status, 0);

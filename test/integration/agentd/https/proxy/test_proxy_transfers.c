@@ -13,7 +13,8 @@ static void start_rig(void)
     proxy_rig_clear(&rig);
     (void)proxy_rig_certificate(&rig, "default.localhost,http1.localhost,gzip.localhost");
     (void)proxy_rig_service(&rig, "default.localhost:8100", 1);
-    proxy_rig_service(&rig, "http1.localhost:8100", 1)->https->no_http2 = true;
+    proxy_rig_service(&rig, "http1.localhost:8100", 1)->https->http2 =
+        SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER;
     proxy_rig_service(&rig, "gzip.localhost:8100", 1)->https->compress = true;
     EXPECT(proxy_rig_apply(&rig)->error[0] == '\0', "the proxy does not serve the routes");
 }

@@ -308,7 +308,7 @@ static const char *const ordinary[] = {
     "https.routes[0]=a.shop.example.org:80" LABEL(1, "io.skep.https", "a.shop.example.org:80"),
     "https.routes[0]=a.shop.example.org:80 https.sticky=true https.strip_prefix=true "
     "https.task_tls=true https.headers[0]=a:b" LABEL(1, "io.skep.https-header", "a:b"),
-    "https.routes[0]=a.shop.example.org:80 https.compress=true https.no_http2=true" LABEL(
+    "https.routes[0]=a.shop.example.org:80 https.compress=true https.http2=HTTP2_NEVER" LABEL(
         1, "io.skep.https-compress", "true") LABEL(2, "io.skep.https-http2", "false"),
     "https.routes[0]=a.shop.example.org:80 https.hide_password=true" LABEL(
         1, "io.skep.https-hide-password", "true"),

@@ -600,7 +600,7 @@ TEST(each_task_keeps_its_own_choice_of_tls_during_an_update)
     ck_assert_uint_eq(counts[true], 1);
 }
 
-TEST(a_known_server_of_git_gets_no_http2)
+TEST(a_known_server_of_git_gets_no_http2_unless_it_asks)
 {
     static const char *const images[] = { "gitea/act_runner", "gitea/gitea:1.22", "gitea-mirror:1",
                                           "gitlab/gitlab-ce", "web:gogs",         "gogs" };
@@ -608,9 +608,15 @@ TEST(a_known_server_of_git_gets_no_http2)
     OK(create("web", A));
     for (size_t i = 0; i < ARRAY_LEN(images); i++) {
         OK(update("web", arena_printf(&arena, A "task.container.image=%s", images[i])));
-        ck_assert_int_eq(fetch(NULL, 0).services[0]->https->no_http2, i % 2);
-        ck_assert(!world_service(&world, "web")->spec->https->no_http2);
+        ck_assert_int_eq(fetch(NULL, 0).services[0]->https->http2 ==
+                             SKEP__HTTPS_SPEC__HTTP2__HTTP2_NEVER,
+                         i % 2);
+        ck_assert_int_eq(world_service(&world, "web")->spec->https->http2,
+                         SKEP__HTTPS_SPEC__HTTP2__HTTP2_UNLESS_GIT);
     }
+    OK(update("web", A "task.container.image=gogs https.http2=HTTP2_ALWAYS"));
+    ck_assert_int_eq(fetch(NULL, 0).services[0]->https->http2,
+                     SKEP__HTTPS_SPEC__HTTP2__HTTP2_ALWAYS);
 }
 
 static const char *const newer_options[] = { "https.sticky=true", "https.strip_prefix=true",
