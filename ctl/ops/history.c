@@ -221,7 +221,7 @@ const char *history_words(struct context *c, const Skep__ServiceSpec *before,
 
         /* These words reach the logs of CI, and a command may hold a password in any form. */
         if (one.after != NULL &&
-            strstr("args entrypoint health-cmd ready-cmd backup-before backup-dump", one.field) !=
+            strstr("args entrypoint health-cmd ready-cmd backup-before backup-dump backup-check", one.field) !=
                 NULL)
             one.after = "";
         if (!spec_change_is_bookkeeping(&one) || diff.count == 1)

@@ -55,7 +55,7 @@ static const struct {
     { "HttpsSpec",
       "routes redirects certificate basic_auth allow sticky strip_prefix headers task_tls "
       "hide_password wait compress http2 error_page maintenance_page" },
-    { "BackupSpec", "before dump schedule volumes" },
+    { "BackupSpec", "before dump schedule volumes check drill" },
     { "NetworkSpec", "annotations driver ipv6 internal attachable ipam scope" },
     { "IpamConfig", "subnet range gateway reserved" },
     { "SecretSpec", "annotations data template_driver" },
