@@ -6,7 +6,8 @@
  * its body, in JSON. Any failure closes the exchange with its reason.
  *
  * With a path of the host, a restore reads that path in place of an archive, and a backup only says
- * whether it exists. A digest is read from the volume itself, without a copy or a pause. */
+ * whether it exists. A digest is read from the volume itself, without a copy or a pause.
+ * With a snapshot, restic takes the place of skep-tar, for `ctl backup files` and `fetch`. */
 #include "agentd/exchange/internal.h"
 
 #include <errno.h>
@@ -21,6 +22,8 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "common/model/folder_volume.h"
+#include "common/restic/restic.h"
+#include "common/restic/snapshots.h"
 #include "common/spawn.h"
 
 enum { BACKUPS_MAX = 8, REPORT_BYTES_MAX = 128 << 10 };
@@ -38,11 +41,12 @@ struct exchange_backup {
     struct id mirror; /* on which the copy lies */
     struct volumes_job *job;
     struct child tar;
-    int data_fd;       /* its standard input or output; -1: closed */
-    int report_fd;     /* its standard error, whose end means that it exits; -1: closed */
-    struct buf report; /* what it wrote there */
-    struct buf input;  /* restore: bytes that it has yet to take */
-    size_t sent;       /* of `input` */
+    struct restic *restic; /* NULL: there is none, or it has succeeded */
+    int data_fd;           /* its standard input or output; -1: closed */
+    int report_fd;         /* its standard error, whose end means that it exits; -1: closed */
+    struct buf report;     /* what it wrote there */
+    struct buf input;      /* restore: bytes that it has yet to take */
+    size_t sent;           /* of `input` */
     bool input_ended;
     bool complete;                 /* the whole answer is written to the exchange */
     struct loop_timer first_timer; /* for a call that needs no copy */
@@ -95,6 +99,7 @@ static void end_call(struct exchange_backup *b, int rc, const char *why)
     exchange_end_close(TAKE_PTR(b->end), rc, why);
     if (b->job != NULL)
         volumes_cancel(TAKE_PTR(b->job));
+    restic_free(TAKE_PTR(b->restic));
     close_fd(b, &b->data_fd);
     if (b->tar.pid != 0)
         spawn_kill(&b->tar, SIGKILL);
@@ -198,7 +203,7 @@ static void receive_output(struct exchange_backup *b)
         exchange_end_write(b->end, data, (size_t)n);
     } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
         close_fd(b, &b->data_fd);
-        if (b->tar.pid == 0)
+        if (b->tar.pid == 0 && b->restic == NULL)
             complete(b);
     }
 }
@@ -251,7 +256,7 @@ static const struct exchange_end_ops end_ops = { .on_read = on_read,
                                                  .on_sent = on_sent,
                                                  .on_failed = on_failed };
 
-/* ---- skep-tar ---- */
+/* ---- skep-tar and restic ---- */
 
 static void on_activated(void *ctx, const struct volumes_result *r)
 {
@@ -360,6 +365,51 @@ static void on_copy(void *ctx, const struct volumes_result *r)
     watch_data(b);
 }
 
+static void on_restic(void *ctx, uint64_t now_ms)
+{
+    struct exchange_backup *b = ctx;
+    struct err e = { 0 };
+
+    if (!restic_poll(b->restic, 0)) {
+        loop_timer_set(b->o.x->ag->loop, &b->first_timer, now_ms + RESTIC_POLL_MS, on_restic, b);
+    } else if (restic_result(b->restic, &e) < 0) {
+        finish(b, -(int)e.code, &e);
+        return;
+    } else {
+        restic_free(TAKE_PTR(b->restic));
+        if (b->data_fd < 0)
+            complete(b);
+    }
+    watch_data(b);
+}
+
+/* Takes no lock, which would make a prune fail. */
+static int start_restic(struct exchange_backup *b, const Skep__ExchangeSnapshot *part,
+                        struct err *e)
+{
+    const Skep__BackupSnapshot *s = part->snapshot;
+    Skep__ExchangeAnswer head = SKEP__EXCHANGE_ANSWER__INIT;
+    CLEANUP_CLOSE int output = -1;
+
+    if (part->access == NULL || s == NULL || s->item == NULL || !restic_is_id(s->id))
+        return err_set(e, ERR_INVALID, "the request lacks a snapshot or the repository");
+    if (open_channel(&b->data_fd, &output, e) < 0)
+        return -ERR_IO;
+    CLEANUP_FREE char *path =
+        xasprintf("%s%s%s", s->item->path, part->path[0] != '\0' ? "/" : "", part->path);
+    const char *depth = part->recursive ? "--recursive" : "--recursive=false";
+
+    b->restic = restic_start(&(struct restic_command){
+        .access = part->access,
+        .output_fd = &output,
+        .args = part->list ? RESTIC_ARGS("ls", "--no-lock", "--json", depth, "--", s->id, path)
+                           : RESTIC_ARGS("dump", "--no-lock", "--", s->id, path) });
+    loop_timer_set(b->o.x->ag->loop, &b->first_timer, 0, on_restic, b);
+    head.status = 200;
+    exchange_end_answer(b->end, &head);
+    return 0;
+}
+
 /* ---- the start of a call ---- */
 
 /* A backup reads files, as `docker cp` does. A restore creates a volume. Any path of the host can
@@ -426,10 +476,13 @@ struct exchange_backup *exchange_backup_start(const struct exchange_call_options
     buf_init(&b->input, EXCHANGE_ENGINE_BYTES);
     DL_APPEND(o->x->backups, b);
     b->end = exchange_end_new(&eo);
-    if (check_allowed(b, &b->refusal) < 0) {
+    if (check_allowed(b, &b->refusal) < 0 ||
+        (archive->snapshot != NULL && start_restic(b, archive->snapshot, &b->refusal) < 0)) {
         loop_timer_set(o->x->ag->loop, &b->first_timer, 0, on_refusal, b);
         return b;
     }
+    if (archive->snapshot != NULL)
+        return b;
     if (!b->restore && b->host_path[0] != '\0') {
         loop_timer_set(o->x->ag->loop, &b->first_timer, 0, on_look, b);
         return b;

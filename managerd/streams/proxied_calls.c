@@ -2,11 +2,15 @@
  * manager that the operator talks to carries the bytes. Agents only keep asking the leader, so this
  * manager has the leader invite the node's agent, which then connects here. */
 
+#include <fnmatch.h>
+
 #include "managerd/access/audit_calls.h"
 #include "managerd/access/core/engine.h"
 #include "managerd/access/rights.h"
 #include "managerd/consensus/peers/peers.h"
 #include "managerd/host/host.h"
+#include "managerd/model/backup_settings.h"
+#include "managerd/store/levels.h"
 #include "managerd/streams/core/logs/broker.h"
 #include "managerd/streams/core/proxied/deletions.h"
 #include "managerd/streams/core/proxied/image_lookup.h"
@@ -65,6 +69,32 @@ bool exchange_would_refuse(struct incoming *in)
     return find_allowed(in, &req, &to, &e) < 0;
 }
 
+/* Gives a request for a backup's files the nodes' access, in place of any that it has. */
+static int add_access(struct arena *a, const struct store *s, const Skep__Node *node,
+                      Skep__ExchangeOpenRequest *req, struct err *e)
+{
+    const Skep__BackupRepository *repository = backup_repository(s);
+    Skep__ExchangeSnapshot *part = arena_dup(a, req->request->archive->snapshot, sizeof(*part));
+    const Skep__BackupItem *item = part->snapshot != NULL ? part->snapshot->item : NULL;
+    const char *path = item != NULL ? arena_printf(a, "%s/%s/", item->path, part->path) : "";
+
+    /* The state lies outside /skep. ctl counts the path's components, so each must be a name. */
+    if (fnmatch("/skep/*s/?*", path, 0) != 0 || strstr(path, "/../") != NULL ||
+        strstr(path, "/./") != NULL || strstr(part->path, "//") != NULL)
+        return err_set(e, ERR_INVALID, "name a path in the data, without '.', '..' and '//'");
+    if (repository == NULL)
+        return err_set(e, ERR_PRECONDITION, "the cluster has no repository for backups");
+    if (level_of_node(node) < LEVEL_8)
+        return err_set(e, ERR_PRECONDITION, "the agent is too old to read a backup; upgrade it");
+    part->access = arena_dup(a, repository->access, sizeof(*part->access));
+    part->access->password = repository->node_password;
+    part->access->key_id = repository->node_key_id;
+    req->request = arena_dup(a, req->request, sizeof(*req->request));
+    req->request->archive = MESSAGE_NEW(a, exchange_archive);
+    req->request->archive->snapshot = part;
+    return 0;
+}
+
 void exchange_open_call(struct incoming *in)
 {
     struct calls *calls = calls_of(in);
@@ -85,6 +115,9 @@ void exchange_open_call(struct incoming *in)
     if (rc == 0 && req.lookup_image[0] != '\0')
         rc = registry_lookup_request(&(struct control_env){ .core = &env, .arena = &in->arena },
                                      to.node, req.lookup_image, &req.request, &e);
+    if (rc == 0 && req.request != NULL && req.request->archive != NULL &&
+        req.request->archive->snapshot != NULL)
+        rc = add_access(&in->arena, env.store, to.node, &req, &e);
     if (rc == 0)
         rc = exchanges_open(streams_of(calls)->exchanges, &c, &req, &to, &id, &e);
     if (rc < 0) {

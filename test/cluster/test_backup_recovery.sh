@@ -9,7 +9,7 @@ trap 'lab down; rm -rf "$outside"' EXIT
 
 recover() { remember ctl backup restore "${access[@]}"; }
 said_of() { said | grep -F -- "$1"; }
-load_dump() (set -o pipefail && take_advice 'restic dump' said | ctl exec -i ledger.1 sh -c 'cat >/data/note')
+load_dump() (set -o pipefail && take_advice 'ctl backup fetch' said | ctl exec -i ledger.1 sh -c 'cat >/data/note')
 
 project_file site <<'END'
 services:

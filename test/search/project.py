@@ -12,7 +12,8 @@ GOOD = ('', 'warm-up')
 KEYS = {'route': str, 'server': str, 'scales': str, 'database': str, 'volume': str, 'stores': list, 'defects': list,
         'release': str, 'built': bool, 'setting': str, 'seamless': bool, 'rolled_back': bool}
 OPTIONAL_KEYS = {'migrations': dict, 'websocket': str, 'install': str, 'base': str, 'edits': list, 'mirror_edits': list,
-                 'protected_edits': list, 'unshared_edits': list, 'stored': str, 'waits': bool, 'stream': str}
+                 'protected_edits': list, 'unshared_edits': list, 'stored': str, 'waits': bool, 'stream': str,
+                 'fetched': str}
 
 
 def read_app(path):

@@ -12,7 +12,7 @@ ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
     r'edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
-    r'pause|rollback|prune|backup|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
+    r'pause|rollback|prune|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
 
 
@@ -123,7 +123,7 @@ class Drawing:
                 (3, self.one_of('older', 1, 3, '1 --build', '3 --build')),
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'),
-                (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'),
+                (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'fetch'),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 
     def step(self):

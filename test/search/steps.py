@@ -2,6 +2,7 @@
 import itertools
 import json
 import re
+import shutil
 import time
 
 import judge
@@ -335,6 +336,24 @@ class Steps:
             self.scene.mends.insert(0, lambda: self.wait(90, lambda: self.site_works() and not self.do_backup()))
             return True
         self.scene.is_safe = True
+
+    def do_fetch(self):
+        """The team looks for its entries in a backup. The files of each store have them as plain text."""
+        if self.do_backup():
+            return
+        entries, _, backup = self.backup
+        what, copy = self.app.get('fetched', self.main.files.volume), self.folder / f'fetched-{self.number}'
+        listed = self.must('backup', 'files', self.name, what, '--recursive', '--at', backup).out
+        self.must('backup', 'fetch', self.name, what, '--at', backup, '-o', copy)
+        found = set()
+        for file in copy.rglob('*'):
+            if file.is_file() and not file.is_symlink():
+                found.update(word.decode() for word in re.findall(rb'entry\d+', file.read_bytes()))
+                self.fail('data', file.name not in listed and f'the listing of {what} lacks {file.name}')
+        shutil.rmtree(copy)
+        # In a database's page, the next byte may be a digit too.
+        lost = {entry for entry in entries - found if not any(word.startswith(entry) for word in found)}
+        self.fail('data', lost and f'{what} in backup {backup} lacks {len(lost)} entries, such as {min(lost)}')
 
     def do_restore(self):
         entries, files, backup = self.backup

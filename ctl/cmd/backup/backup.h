@@ -6,6 +6,7 @@
 #include "ctl/cmd/cmd.h"
 
 /* clang-format off */
+#define FLAG_BACKUP_AT STR("at", 0, "date|id", NULL, "Use the newest backup up to this date or time, or the one with this ID", NULL)
 #define FLAG_BACKUP_ENV STR("env-file", 0, "file", NULL, "Variables with the credentials of the storage, such as AWS_ACCESS_KEY_ID", "@file")
 #define FLAG_BACKUP_PASSWORD STR("password-file", 0, "file", NULL, "File with the repository's password, or \"-\" for standard input", "@file")
 #define FLAG_BACKUP_REPOSITORY(help) STR("repository", 0, NULL, NULL, help, NULL)
@@ -21,6 +22,11 @@ char *backup_name(struct ctl *c, const char *text);
 int backup_read_access(struct ctl *c, Skep__BackupAccess **ret, struct err *e) MUST_CHECK;
 /* Works like backup_read_access(), but requires both an address and a password, or neither. */
 int backup_read_full_access(struct ctl *c, Skep__BackupAccess **ret, struct err *e) MUST_CHECK;
+
+/* ---- run.c ---- */
+
+/* Reads --at into `at` or `run_id`. */
+int backup_read_at(struct ctl *c, Skep__BackupRestoreRequest *body, struct err *e) MUST_CHECK;
 
 /* ---- ls.c ---- */
 

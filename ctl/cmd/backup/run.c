@@ -102,7 +102,7 @@ static const char *end_of_date(struct arena *a, const char *text)
     return arena_printf(a, "%.*s%s%s", (int)size, date, end + size, date + size);
 }
 
-static int read_at(struct ctl *c, Skep__BackupRestoreRequest *body, struct err *e)
+int backup_read_at(struct ctl *c, Skep__BackupRestoreRequest *body, struct err *e)
 {
     const char *text = flags_string(c->flags, "at");
 
@@ -166,7 +166,7 @@ static int backup_restore(struct ctl *c)
 
     if (!backup_begin(c))
         return CMD_EXIT_FAILED;
-    if (read_at(c, &body, &e) < 0 || read_hosts(c, &body, &e) < 0 ||
+    if (backup_read_at(c, &body, &e) < 0 || read_hosts(c, &body, &e) < 0 ||
         backup_read_full_access(c, &body.access, &e) < 0)
         return ctl_error(c, -ERR_INVALID, &e);
     body.volume = backup_name(c, flags_string(c->flags, "volume"));
@@ -220,7 +220,7 @@ const struct cmd command_backup_restore = {
                "repository over. " RUN_WAITS,
     .examples = EXAMPLE("Restore a volume of an earlier day beside the present one", "ctl backup restore --volume shop_data --at 2026-03-01 --as shop_march"),
     OPTIONS(STR("as", 0, "name", NULL, "Put the data of --volume into this volume (NAME or NAME@NODE), or that of --stack into this deployed stack, and leave the original alone", NULL),
-            STR("at", 0, "date|id", NULL, "Use the newest backup up to this date or time, or the one with this ID", NULL),
+            FLAG_BACKUP_AT,
             FLAG_RUN_DETACH,
             FLAG_DRY_RUN,
             FLAG_BACKUP_ENV,

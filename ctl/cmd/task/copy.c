@@ -86,6 +86,12 @@ static int tar_start(struct copy *p, const char *const args[], int stream, struc
     return rc;
 }
 
+int task_copy_start_tar(struct ctl *c, const char *const args[], struct child *ret, struct err *e)
+{
+    return tar_start(&(struct copy){ .c = c, .tar = program_version(&c->arena, "tar") }, args,
+                     STDIN_FILENO, ret, e);
+}
+
 /* Waits for tar to exit. On failure tar has already printed the reason. */
 static int tar_end(struct child *t, struct err *e)
 {

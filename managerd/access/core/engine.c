@@ -396,7 +396,7 @@ static int check_archive(struct call *c, struct err *e)
         return err_set(e, ERR_NOT_FOUND, "a deployer sees no folders of a host");
     if (scope.grants == NULL || !(asked->restore || asked->digest) || asked->host_path[0] != '\0' ||
         c->open->container[0] != '\0' || c->open->lookup_image[0] != '\0' ||
-        !scope_has_folder(&scope, asked->volume))
+        asked->snapshot != NULL || !scope_has_folder(&scope, asked->volume))
         return err_set(e, ERR_PERMISSION,
                        "only admins may back up and restore volumes, or read a host's folders");
     c->request->method = arena_strdup(c->who->arena, "POST");

@@ -50,7 +50,8 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
     const char *name = quoted(a, item->name), *way;
 
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
-        way = arena_printf(a, "Get it with 'restic dump %.8s %s'", former->id, item->path);
+        way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
+                           former->run_id);
     else
         way =
             arena_printf(a, "Bring it back with 'ctl backup restore --volume %s --at %.12s'%s",
@@ -100,9 +101,10 @@ const char *backup_dump_advice(struct arena *a, const Skep__BackupSnapshot *dump
                                const Skep__BackupSnapshot *former)
 {
     bool is_suspect = former != NULL && strcmp(former->identity, dump->identity) != 0;
-    const char *text =
-        arena_printf(a, "load the output of 'restic dump %.8s %s' into service %s",
-                     is_suspect ? former->id : dump->id, dump->item->path, dump->item->name);
+    const char *name = quoted(a, dump->item->name);
+    const char *text = arena_printf(
+        a, "load the output of 'ctl backup fetch %s %s.dump --at %.12s -o -' into service %s", name,
+        name, is_suspect ? former->run_id : dump->run_id, name);
 
     return is_suspect ? arena_printf(a, "%s (the later dump %.8s %s)", text, dump->id,
                                      backup_change_text(former, dump->size_bytes, dump->files))

@@ -259,8 +259,15 @@ bool audit_record_exchange(Skep__AuditRecord *r, struct arena *a,
     char *call = arena_printf(a, "%s %s", request->method, path);
     CLEANUP_FREE char *decoded = engine_route_decode(named, strlen(named));
     char *plain = decoded != NULL ? arena_strdup(a, decoded) : named;
+    const Skep__ExchangeSnapshot *part = request->archive ? request->archive->snapshot : NULL;
 
     *ret_container = strcmp(plain, "{container}") == 0 ? open->container : plain;
+    if (part != NULL && part->snapshot != NULL && part->snapshot->item != NULL) {
+        r->action = (char *)(part->list ? "backup files" : "backup fetch");
+        r->object = part->snapshot->item->path;
+        r->detail = arena_printf(a, "snapshot %.8s /%s", part->snapshot->id, part->path);
+        return true;
+    }
     if (request->archive != NULL) {
         r->action = (char *)(request->archive->restore ? "volume write" : "volume read");
         r->object = request->archive->volume;

@@ -232,7 +232,7 @@ TEST(the_key_of_another_repository_ends_with_the_run)
 
 TEST_LOOP(a_stack_is_not_restored_in_silence_without_some_of_its_data, 0, 3)
 {
-    static const char *const errors[] = { "restic dump s /skep/dumps/pg", "not backed up",
+    static const char *const errors[] = { "ctl backup fetch pg pg.dump --at ", "not backed up",
                                           "the backup lacks it (full)" };
 
     begin_with_database(LEVEL_6);
@@ -376,7 +376,7 @@ TEST_LOOP(the_advice_names_the_dump_before_a_suspect_one, 0, 2)
     add_snapshot(DUMP " id=good identity=real run_id=old");
     add_snapshot(DUMP " id=early identity=first run_id=oldest taken_at=1");
     contains(plan(_i == 0 ? "stack=shop" : "stack=shop run_id=oldest"),
-             _i == 0 ? "restic dump good" : "restic dump early");
+             _i == 0 ? "pg.dump --at old -o" : "pg.dump --at oldest -o");
 }
 
 TEST_LOOP(repeating_the_command_that_has_brought_a_stack_back_is_warned_of, 0, 2)

@@ -41,7 +41,9 @@ TEST_LOOP(a_recovery_knows_that_the_newest_dump_is_other_data, 0, ARRAY_LEN(dump
     const Skep__BackupSnapshot *former = backup_repository(now->s)->records[0]->former;
 
     ck_assert_msg(
-        strstr(run->error, dumps[_i].is_suspect ? "restic dump good" : "restic dump small") != NULL,
+        strstr(run->error, arena_printf(&old.arena, ".dump --at %.12s -o",
+                                        dumps[_i].is_suspect ? "earlier" : snapshots[1]->run_id)) !=
+            NULL,
         "%s", run->error);
     ck_assert_str_eq(former != NULL ? former->id : "", dumps[_i].is_suspect ? "good" : "");
 }

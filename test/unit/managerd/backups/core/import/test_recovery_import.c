@@ -530,7 +530,7 @@ TEST_LOOP(the_new_cluster_decides_whether_all_networks_are_encrypted, 0, 2)
 
 TEST_LOOP(a_service_without_files_waits_for_its_operator, 0, 3)
 {
-    static const char *const errors[] = { "restic dump s /skep/dumps/db", "neither",
+    static const char *const errors[] = { "ctl backup fetch db db.dump --at ", "neither",
                                           "provide the folder" };
 
     add_service(&old, "db", _i < 2 ? DUMP_ONLY : FOLDER);
