@@ -46,6 +46,7 @@ struct backups {
     struct backup_thread *threads;
     struct loop_timer timer;
     struct needs needs;
+    uint64_t uploaded_ms; /* 0: no placeholders are kept */
 };
 
 static void serve(void *ctx);
@@ -182,6 +183,8 @@ static void on_ended(void *ctx)
     struct backup_thread *t = ctx;
     struct backups *b = t->b;
 
+    if (is_upload(t->first))
+        b->uploaded_ms = loop_now_ms(b->o.loop);
     thread_free(b, t);
     loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
     b->o.on_status(b->o.ctx);
@@ -379,6 +382,19 @@ Skep__BackupReport *backups_report(const struct backups *b, struct arena *a)
     return report;
 }
 
+/* Each upload removes the old placeholders of other items, and this removes the last ones. Because
+ * of other_id, the next upload waits for it. */
+static void sweep(struct backups *b, uint64_t keep_s, uint64_t now_ms)
+{
+    const struct volumes_request q = { VOLUMES_REMOVE_COPY, .copy_id = VOLUMES_PLACEHOLDERS,
+                                       .other_id = SCRATCH_ID };
+
+    if (b->threads != NULL || b->uploaded_ms == 0 || now_ms - b->uploaded_ms < keep_s * 1000)
+        return;
+    b->uploaded_ms = 0;
+    (void)volumes_start(b->o.volumes, &q);
+}
+
 /* Checks, when that is due, whether this host could use a repository. "" stands for none. */
 static void backups_check_host(struct agent *ag, const Skep__HeartbeatResponse *resp)
 {
@@ -388,6 +404,7 @@ static void backups_check_host(struct agent *ag, const Skep__HeartbeatResponse *
 
     if (repository[0] != '\0')
         need_add(&list, restic_check_host, repository, "back up or restore data");
+    sweep(b, repository[0] != '\0' ? VOLUMES_PLACEHOLDERS_KEEP_S : 0, loop_now_ms(b->o.loop));
     needs_check(&b->needs, b->o.loop, &list, loop_now_ms(b->o.loop));
 }
 

@@ -12,6 +12,8 @@
 #include "common/restic/restic.h"
 
 #define BACKUP_ITEM(type) SKEP__BACKUP_ITEM__TYPE__##type
+/* One upload runs at a time, and removes what an earlier one may have left. */
+#define SCRATCH_ID VOLUMES_TEMPORARY "backup"
 
 struct backup_thread;
 
@@ -26,7 +28,8 @@ struct backup_job {
     const struct engine_paths *engine_paths; /* of its thread */
     atomic_bool canceled, mirror_lost;
     uint32_t snapshot_count;
-    uint64_t until_ms; /* not 0: when restic is given up */
+    uint64_t reused_count; /* of the files in the last snapshot */
+    uint64_t until_ms;     /* not 0: when restic is given up */
 };
 
 struct backup_spool { /* a temporary file */

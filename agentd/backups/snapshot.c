@@ -111,16 +111,18 @@ static int plan_root(struct backup_job *job, int fd, struct root *r, struct err 
 static const char *const *arguments(struct backup_job *job, const struct volumes_view *view,
                                     const char *parent)
 {
-    enum { SNAPSHOTS_PER_ATTEMPT = 6 };
+    enum { SNAPSHOTS_PER_ATTEMPT = 12 };
     struct arena *a = &job->arena;
     const struct restic_upload upload = {
         .draft = view->draft,
         .number = job->spec->step->attempts * SNAPSHOTS_PER_ATTEMPT + job->snapshot_count++,
     };
     const char *option = parent[0] != '\0' ? arena_printf(a, "--parent=%s", parent) : "--force";
+    const char *ignored = view->draft ? "--ignore-inode" : "--ignore-ctime";
+    const char *const *own = RESTIC_ARGS(option, view->disk != NULL ? ignored : NULL);
 
     return restic_join_args(a, restic_backup_args(a, job->status.snapshots[0], upload),
-                            restic_join_args(a, RESTIC_ARGS(option), backup_link_tags(job, view)));
+                            restic_join_args(a, own, backup_link_tags(job, view)));
 }
 
 static int run(struct backup_job *job, const struct volumes_view *view, const char *parent,
@@ -142,12 +144,14 @@ static int run(struct backup_job *job, const struct volumes_view *view, const ch
     rc = backup_wait_restic(job, r, view->disk, e);
     if (rc == 0)
         rc = restic_read_summary(buf_str(restic_output(r)), &summary, e);
-    else if (view->draft && restic_read_summary(buf_str(restic_output(r)), &summary, NULL) == 0)
+    else if (view->draft && view->disk == NULL &&
+             restic_read_summary(buf_str(restic_output(r)), &summary, NULL) == 0)
         rc = 0; /* files have vanished */
     restic_free(r);
     if (rc == 0) {
         s->id = arena_strdup(&job->arena, summary.snapshot_id);
         job->status.added_bytes += summary.added_bytes;
+        job->reused_count = summary.unmodified_count;
     }
     return rc;
 }
@@ -156,11 +160,15 @@ int backup_snapshot(struct backup_job *job, const struct volumes_view *view, str
 {
     if (view->until_ms != 0)
         return run(job, view, job->status.snapshots[0]->id, e);
-    const char *parent = view->disk == NULL ? job->spec->parent_id : "";
+    const char *own = view->disk == NULL ? job->spec->parent_id : "";
+    const char *parent = view->parent_id != NULL ? view->parent_id : own;
     int rc = run(job, view, parent, e);
 
     if (rc == 0 || parent[0] == '\0' || rc == -ERR_CANCELED || rc == -ERR_TIMEOUT ||
         rc == -ERR_UNAVAILABLE)
         return rc;
-    return run(job, view, "", e); /* the parent may be forgotten or damaged */
+    /* The parent may be forgotten or damaged. Without it, a copy lacks the unchanged files. */
+    if (view->disk == NULL)
+        return run(job, view, "", e);
+    return rc == -ERR_NO_SPACE || rc == -ERR_BUSY ? rc : -ERR_CORRUPT;
 }

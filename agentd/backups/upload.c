@@ -13,9 +13,6 @@
 #include "common/message.h"
 #include "common/model/image_name.h"
 
-/* One upload runs at a time, and removes what an earlier one may have left. */
-#define SCRATCH_ID VOLUMES_TEMPORARY "backup"
-
 /* ---- dumps and images ---- */
 
 static int export_image(struct backup_job *job, struct backup_spool *spool, struct err *e)
@@ -109,7 +106,7 @@ static int open_folder(struct backup_job *job, struct volumes_source *s)
     return backup_check_path(job, path, &s->err);
 }
 
-static int read_source(const struct volumes_source *source, const struct volumes_view *view,
+static int read_source(struct volumes_source *source, const struct volumes_view *view,
                        struct err *e)
 {
     struct backup_job *job = source->ctx;
@@ -123,13 +120,19 @@ static int read_source(const struct volumes_source *source, const struct volumes
         s->description = arena_strdup(&job->arena, source->description);
         s->id_range = arena_strdup(&job->arena, source->id_range);
     }
-    return backup_snapshot(job, view, e);
+    int rc = backup_snapshot(job, view, e);
+
+    source->snapshot_id = s->id;
+    source->reused_count = job->reused_count;
+    return rc;
 }
 
 static void upload_group(struct backup_job *first, size_t count, const char *scratch)
 {
     struct volumes_capture q = { .sources = arena_array(&first->arena, count, sizeof(*q.sources)),
                                  .scratch = scratch,
+                                 .ledgers = arena_printf(&first->arena, "%s/backup-ledgers",
+                                                         first->o->state_dir),
                                  .cancel_fd = backup_cancel_fd(first),
                                  .arena = &first->arena,
                                  .read = read_source };
@@ -141,6 +144,8 @@ static void upload_group(struct backup_job *first, size_t count, const char *scr
                                       .is_volume = job->item->type == BACKUP_ITEM(VOLUME),
                                       .expected = job->spec->expected,
                                       .fd = -1,
+                                      .key = job->item->path,
+                                      .parent_id = job->spec->parent_id,
                                       .ctx = job };
         if (!s->is_volume)
             s->rc = open_folder(job, s);

@@ -137,6 +137,7 @@ int restic_read_summary(const char *output, struct restic_summary *ret, struct e
     (void)snprintf(ret->snapshot_id, sizeof(ret->snapshot_id), "%.64s", id);
     ret->size_bytes = member_size(summary, "total_bytes_processed");
     ret->added_bytes = member_size(summary, "data_added");
+    ret->unmodified_count = member_size(summary, "files_unmodified");
     return 0;
 }
 

@@ -40,6 +40,7 @@ const char *const *restic_backup_args(struct arena *a, const Skep__BackupSnapsho
 struct restic_summary {
     char snapshot_id[65]; /* restic 0.14 prints only the first 8 digits */
     uint64_t size_bytes, added_bytes;
+    uint64_t unmodified_count; /* of the regular files */
 };
 /* Reads the output of that command. */
 int restic_read_summary(const char *output, struct restic_summary *ret, struct err *e) MUST_CHECK;

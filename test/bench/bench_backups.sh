@@ -1,6 +1,8 @@
 #!/bin/bash
 # Backs up a PostgreSQL database of 1 GB to a folder, beside plain restic on the same files. Goals: the whole run takes at most
 # 1.5 times as long as restic. So do ROUNDS (5) nightly runs after small changes, which add at most 1.2 times as much data.
+# The nightly run of UPLOADS (20000) old files of UPLOAD_BYTES (100000), to which a task keeps adding, takes at most 1.5 times
+# as long as restic plus 3 s, and writes less than 200 MB.
 # It then counts the requests of a check to a REST server, beside restic's own check of the same repository. Goal: twice as many.
 # SCALE makes the database smaller.
 set -u
@@ -58,11 +60,34 @@ for _ in $(seq "${ROUNDS:-5}"); do
 done
 show_medians "nightly backup and restic (goal 1.5)" "${skep_times[*]}" "${peer_times[*]}"
 
+must ctl service rm db
+must eventually 60 "its volume is removed" ctl volume rm pgdata
+# shellcheck disable=SC2016 # the task expands it
+must ctl service create -q --no-resolve-image --name uploads --constraint node.role==worker --stop-signal KILL \
+    --mount src=uploads,dst=/d busybox sh -c 'while :; do date >/d/new.$(date +%s); sleep 5; done'
+FILES=/var/lib/docker/volumes/uploads/_data
+must lab exec w1 python3 -c 'import os, sys
+for i in range(int(sys.argv[2])):
+    os.makedirs(f"{sys.argv[1]}/{i // 200}", exist_ok=True)
+    open(f"{sys.argv[1]}/{i // 200}/{i}", "wb").write(os.urandom(int(sys.argv[3])))' "$FILES" "${UPLOADS:-20000}" "${UPLOAD_BYTES:-100000}"
+# shellcheck disable=SC2016 # the host expands it
+written_mb() { lab exec w1 sh -c 'cat /proc/$(pidof -s agentd)/io' | awk '$1 == "wchar:" { print int($2 / 1e6) }'; }
+must peer backup "$FILES"
+must ctl backup run
+skep_times=() peer_times=() before_mb=$(written_mb)
+for _ in $(seq "${ROUNDS:-5}"); do
+    read -r peer_ms _ < <(measure "$outside/peer" peer backup "$FILES") || exit 1
+    read -r skep_ms _ < <(measure "$repository" ctl backup run) || exit 1
+    skep_times+=("$skep_ms") peer_times+=("$peer_ms")
+done
+show_medians "nightly backup of busy uploads and restic (goal 1.5, plus 3 s)" "${skep_times[*]}" "${peer_times[*]}"
+echo "it writes $((($(written_mb) - before_mb) / ${ROUNDS:-5})) MB on the host (goal 200)"
+
 # requests COMMAND...: prints how many requests the command makes.
 requests() { : >"$outside/requests" && must "$@" && wc -l <"$outside/requests"; }
 
-must ctl service rm db
-must eventually 60 "its volume is removed" ctl volume rm pgdata
+must ctl service rm uploads
+must eventually 60 "its volume is removed" ctl volume rm uploads
 # shellcheck disable=SC2016 # the task expands it
 must ctl service create -q --no-resolve-image --name files --mount src=files,dst=/d busybox \
     sh -c 'for i in $(seq 3000); do mkdir /d/$i; echo $i >/d/$i/file; done; touch /done; exec sleep 3600'

@@ -2,13 +2,16 @@
  * three ways that works:
  *
  * 1. Data that has been quiet for a while is read in place, and counts if it stays unchanged.
- * 2. The data is copied, the copy is corrected during a pause, and then it is read.
+ * 2. The changes are copied, the copy is corrected during a pause, and then it is read. Quiet data
+ *    that was last read this way stays with it, and needs no pause.
  * 3. Without room for a copy, the data is read in place, and its changes again during a pause. */
 #include "agentd/volumes/copy/capture.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "agentd/engine/docker/json.h"
@@ -17,10 +20,12 @@
 #include "agentd/volumes/disk_room.h"
 #include "common/clock.h"
 #include "common/fd.h"
+#include "common/hash.h"
+#include "common/log.h"
 #include "common/model/bind_rules.h"
 #include "common/text.h"
 
-enum { QUIET_MS_DEFAULT = 60 * 1000, IN_PLACE_PAUSE_MS = 60 * 1000 };
+enum { QUIET_MS_DEFAULT = 60 * 1000, IN_PLACE_PAUSE_MS = 60 * 1000, LEDGER_KEEP_S = 40 * 86400 };
 
 /* ---- the sources ---- */
 
@@ -55,12 +60,13 @@ struct scan {
     int64_t since_ns;
     bool renew; /* gives the files that may have changed since then a new change time */
     /* The results. */
-    bool changed;
-    uint64_t stamps, size_bytes;
+    bool changed, was_copied; /* the reader would not know such files in their own place */
+    uint64_t stamps, size_bytes, stored_bytes; /* the last: those that need no copy */
     /* Of the source that is being scanned. */
     struct volumes_source *source;
+    struct ledger *ledger;
     dev_t device;
-    bool shows_writes;
+    bool shows_writes, lasts;
 };
 
 static int scan_entry(void *ctx, const struct tree_entry *f, struct err *e)
@@ -72,6 +78,15 @@ static int scan_entry(void *ctx, const struct tree_entry *f, struct err *e)
     int flags = f->dir_fd == AT_FDCWD ? 0 : AT_SYMLINK_NOFOLLOW;
 
     if (S_ISREG(f->st->st_mode)) {
+        struct ledger_file *known = ledger_file(s->ledger, f->path_hash);
+        const bool lasts = s->lasts && f->st->st_dev == s->device;
+
+        if (known != NULL) {
+            known->scanned = true;
+            known->lasting = lasts ? stamp_of(f->st, s->renew ? s->since_ns : clock_wall_ns()) : 0;
+            if (known->hollow && known->stamp != 0 && known->stamp == known->lasting)
+                s->stored_bytes += (uint64_t)f->st->st_blocks * S_BLKSIZE / MAX(f->st->st_nlink, 1);
+        }
         s->source->file_count++;
         s->source->file_bytes += (uint64_t)f->st->st_size;
     }
@@ -97,6 +112,9 @@ static int scan_all(struct capture *c, struct scan *s, struct err *e)
             return err_errno(e, errno, "%s", source->name);
         source->file_count = source->file_bytes = 0;
         s->source = source;
+        s->ledger = &c->ledgers[i];
+        s->lasts = stamps_last(source->fd);
+        s->was_copied |= s->lasts && s->ledger->of_copy;
         s->device = st.st_dev;
         s->shows_writes = stamps_show_writes(source->fd);
         rc = scan_entry(s, &(struct tree_entry){ .dir_fd = AT_FDCWD, .name = path, .st = &st }, e);
@@ -119,6 +137,7 @@ static int read_in_place(struct capture *c, bool draft, struct err *e)
                                            .draft = draft,
                                            .until_ms = c->job.pause_end_ms };
 
+        c->ledgers[i].of_copy = false;
         rc = c->q->read(c->sources[i], &view, e);
     }
     return rc;
@@ -137,13 +156,25 @@ static int sync_all(const struct capture *c, struct err *e)
     return 0;
 }
 
-/* Returns 1 if the data has changed meanwhile. */
+static int copy_all(struct capture *c, struct err *e)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        CLEANUP_FREE char *name = xasprintf("%zu", i);
+        int rc = mirror_update(c->mirror, c->sources[i]->fd, name, &c->ledgers[i], e);
+
+        if (rc < 0)
+            return err_wrap(e, rc, "%.80s", c->sources[i]->name);
+    }
+    return 0;
+}
+
+/* Reads the data, or updates its copy. Returns 1 if the data has changed meanwhile. */
 static int read_quiet(struct capture *c, const struct scan *before, struct err *e)
 {
     struct scan after = { .since_ns = before->since_ns };
-    int rc = sync_all(c, e);
+    int rc = c->mirror != NULL ? copy_all(c, e) : sync_all(c, e);
 
-    if (rc == 0)
+    if (rc == 0 && c->mirror == NULL)
         rc = read_in_place(c, false, e);
     if (scan_all(c, &after, e) < 0)
         return -e->code;
@@ -182,18 +213,6 @@ static int read_paused(struct capture *c, struct err *e)
 
 /* ---- reading a copy ---- */
 
-static int copy_all(struct capture *c, struct err *e)
-{
-    for (size_t i = 0; i < c->count; i++) {
-        CLEANUP_FREE char *name = xasprintf("%zu", i);
-        int rc = mirror_update(c->mirror, c->sources[i]->fd, name, e);
-
-        if (rc < 0)
-            return err_wrap(e, rc, "%.80s", c->sources[i]->name);
-    }
-    return 0;
-}
-
 static int run_pass(struct volumes_job *job, const struct copy *unused,
                     Skep__VolumeStep__Consistency kind, struct err *e)
 {
@@ -210,26 +229,74 @@ static int run_pass(struct volumes_job *job, const struct copy *unused,
     return pause_end(job, rc, e);
 }
 
-static int read_copy(struct capture *c, uint64_t size_bytes, struct err *e)
+static char *copy_path(const struct capture *c, size_t i)
+{
+    return arena_printf(c->q->arena, "%s/%zu", c->q->scratch, i);
+}
+
+static char *kept_path(const struct capture *c, size_t i)
+{
+    return arena_printf(c->q->arena, "%s/%016" PRIx64 "-%.8s", c->kept,
+                        hash_str(c->sources[i]->key, 0), c->ledgers[i].snapshot_id);
+}
+
+static int read_one_copy(struct capture *c, size_t i, bool draft, struct err *e)
+{
+    CLEANUP_CLOSE int fd = open(copy_path(c, i), O_PATH | O_CLOEXEC);
+    struct volumes_view v = { fd, c->q->scratch, draft, .parent_id = c->ledgers[i].snapshot_id };
+
+    return fd >= 0 ? c->q->read(c->sources[i], &v, e) : err_errno(e, errno, "open the copy");
+}
+
+/* Brings the last copy's placeholders back, or makes new ones and a parent with their inodes. */
+static int begin_copy(struct capture *c, size_t i, struct err *e)
+{
+    struct ledger *l = &c->ledgers[i];
+    const char *path = copy_path(c, i);
+
+    if (l->snapshot_id == NULL || rename(kept_path(c, i), path) == 0)
+        return 0;
+    l->outlines = true;
+    int rc = mirror_update(c->mirror, c->sources[i]->fd, strrchr(path, '/') + 1, l, e);
+
+    l->outlines = false;
+    if (rc == 0 && access(path, F_OK) < 0) /* it is a single file, and has changed */
+        return 0;
+    if (rc == 0)
+        rc = read_one_copy(c, i, true, e);
+    return rc < 0 ? rc : ledger_settle(l, &c->job, path, c->sources[i], e);
+}
+
+static int read_copy(struct capture *c, const struct scan *scan, struct err *e)
 {
     const char *scratch = c->q->scratch;
     struct disk_room room;
+    struct statvfs fs;
+    int rc = 0;
 
-    if (scratch == NULL || disk_room_of(scratch, &room, e) < 0 || room.usable_bytes < size_bytes)
+    if (scratch == NULL || folder_make(scratch, 0700, e) < 0 ||
+        disk_room_of(scratch, &room, e) < 0 ||
+        room.usable_bytes + scan->stored_bytes < scan->size_bytes)
         return -ERR_NO_SPACE;
     c->mirror = mirror_new(&c->job, scratch, e);
     if (c->mirror == NULL)
         return -e->code;
-    int rc = run_paused_passes(&c->job, NULL, run_pass, e);
-
-    for (size_t i = 0; rc == 0 && i < c->count; i++) {
-        CLEANUP_FREE char *path = xasprintf("%s/%zu", scratch, i);
-        CLEANUP_CLOSE int fd = open(path, O_PATH | O_CLOEXEC);
-        const struct volumes_view view = { .fd = fd, .disk = scratch };
-
-        rc = fd >= 0 ? c->q->read(c->sources[i], &view, e) : err_errno(e, errno, "open %s", path);
+    for (size_t i = 0; rc == 0 && i < c->count; i++)
+        rc = begin_copy(c, i, e);
+    if (rc == 0 && (scan->changed || !scan->was_copied || (rc = read_quiet(c, scan, e)) > 0))
+        rc = run_paused_passes(&c->job, NULL, run_pass, e);
+    for (size_t i = 0; rc == 0 && i < c->count; i++)
+        rc = read_one_copy(c, i, false, e);
+    /* Only now, because sources may share a file. */
+    for (size_t i = 0; rc == 0 && i < c->count; i++)
+        rc = ledger_settle(&c->ledgers[i], &c->job, copy_path(c, i), c->sources[i], e);
+    /* Placeholders must not take the inodes that tasks need. */
+    if (rc == 0 && statvfs(scratch, &fs) == 0 && fs.f_favail >= fs.f_files / 2 &&
+        folder_make(c->kept, 0700, NULL) == 0) {
+        for (size_t i = 0; i < c->count && c->ledgers[i].files.count < STAMPS_MAX; i++)
+            (void)rename(copy_path(c, i), kept_path(c, i));
     }
-    mirror_free(c->mirror);
+    mirror_free(TAKE_PTR(c->mirror));
     return rc;
 }
 
@@ -254,11 +321,42 @@ static int read_all(struct capture *c, struct err *e)
     if (rc == 0)
         rc = scan_all(c, &scan, e);
     if (rc == 0)
-        rc = scan.changed ? 1 : read_quiet(c, &scan, e);
+        rc = scan.changed || scan.was_copied ? 1 : read_quiet(c, &scan, e);
     if (rc <= 0)
         return rc;
-    rc = read_copy(c, scan.size_bytes, e);
-    return rc == -ERR_NO_SPACE ? read_paused(c, e) : rc;
+    rc = read_copy(c, &scan, e);
+    if (rc == -ERR_NO_SPACE && scan.was_copied && !scan.changed)
+        rc = read_quiet(c, &scan, e);
+    return rc == -ERR_NO_SPACE || rc > 0 ? read_paused(c, e) : rc;
+}
+
+/* Reads everything again if the ledgers have turned out not to fit the parents. */
+static int read_with_ledgers(struct capture *c, struct err *e)
+{
+    CLEANUP_FREE char *copies = copies_folder(&c->job, true, e);
+
+    if (copies == NULL)
+        return -e->code;
+    c->kept = arena_printf(c->q->arena, "%s/" VOLUMES_PLACEHOLDERS, copies);
+    c->ledgers = arena_array(c->q->arena, c->count, sizeof(*c->ledgers));
+    for (size_t i = 0; i < c->count; i++)
+        ledger_load(&c->ledgers[i], c->q->ledgers, c->sources[i]);
+    int rc = read_all(c, e);
+
+    if (rc == -ERR_CORRUPT) {
+        log_warn("backup.reread", "volume=%s error=\"%s\"", c->job.volume, e->message);
+        for (size_t i = 0; i < c->count; i++)
+            ledger_clear(&c->ledgers[i]);
+        rc = read_all(c, e);
+    }
+    for (size_t i = 0; i < c->count; i++) {
+        if (rc == 0 && folder_make(c->q->ledgers, 0700, NULL) == 0)
+            ledger_save(&c->ledgers[i], c->q->ledgers, c->sources[i]);
+        ledger_clear(&c->ledgers[i]);
+    }
+    mirror_expire(c->kept, VOLUMES_PLACEHOLDERS_KEEP_S);
+    mirror_expire(c->q->ledgers, LEDGER_KEEP_S);
+    return rc;
 }
 
 /* The descriptor of a removed folder stays usable, and shows an empty one. */
@@ -330,7 +428,7 @@ void volumes_capture(struct volumes *v, const struct volumes_capture *q)
         return;
     c.job.volume =
         (char *)plain_quotable(arena_alloc(q->arena, PLAIN_QUOTABLE_MAX), c.sources[0]->name);
-    int rc = read_all(&c, &e);
+    int rc = read_with_ledgers(&c, &e);
 
     for (size_t i = 0; rc == 0 && i < c.count; i++)
         rc = check_not_removed(c.sources[i], &e);

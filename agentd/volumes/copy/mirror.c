@@ -2,7 +2,7 @@
  * sides in one process, computes no checksums and never waits for the copy to reach the disk, which
  * keeps a backup and its pause short. A container controls the source, so every entry is reached
  * through a descriptor, and no link is followed. */
-#include "agentd/volumes/copy/internal.h"
+#include "agentd/volumes/copy/ledger.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 #include "common/clock.h"
 #include "common/fd.h"
 #include "common/hash.h"
-#include "common/map.h"
+#include "common/text.h"
 
 enum { BLOCK_BYTES = 64 << 10, STEPS_PER_CHECK = 16, DEPTH_MAX = 256 };
 
@@ -24,7 +24,9 @@ struct mirror {
     const char *folder;
     int folder_fd;
     struct stat folder_st;
-    struct map stamps; /* by the hash of a path: the stamp of the file that was copied there */
+    struct ledger *ledger; /* of the source that is being copied */
+    struct ledger shared;  /* of hard links, by inode; hollow: a name has a placeholder */
+    bool split_link;
     unsigned steps;
     char block[BLOCK_BYTES], other[BLOCK_BYTES];
 };
@@ -36,7 +38,8 @@ struct entry {
     const char *name;
     uint64_t path_hash;
     unsigned depth;
-    bool shared; /* this is the copy that all names of a hard link refer to */
+    struct ledger_file *known; /* of a regular file; may be NULL */
+    bool shared;               /* this is the copy that all names of a hard link refer to */
 };
 
 static int failed(const struct entry *f, struct err *e)
@@ -97,7 +100,7 @@ static int copy_content(struct mirror *m, const struct entry *f, bool is_new, st
     if (m->job->pause == NULL && sync_file_range(from, 0, 0, whole_sync) < 0)
         return failed(f, e);
     memset(m->other, 0, sizeof(m->other));
-    for (off_t at = 0; rc == 0 && at < size;) {
+    for (off_t at = 0; rc == 0 && at < size && !m->ledger->outlines;) {
         if (f->st.st_blocks * S_BLKSIZE < size / 2)
             at = MIN(MIN(next_data(from, at, size), next_data(to, at, size)), size);
         ssize_t n = pread(from, m->block, (size_t)MIN(size - at, BLOCK_BYTES), at);
@@ -157,29 +160,26 @@ static bool copy_attributes(struct mirror *m, const struct entry *f)
            utimensat(f->to_fd, f->name, times, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-static bool is_any(const void *value, const void *key)
+static bool is_unchanged(const struct entry *f)
 {
-    (void)value, (void)key;
-    return true;
+    return f->known != NULL && f->known->stamp != 0 &&
+           f->known->stamp == stamp_of(&f->st, clock_wall_ns());
 }
 
 static int copy_file(struct mirror *m, const struct entry *f, bool is_new, struct err *e)
 {
-    uint64_t *known = map_find(&m->stamps, f->path_hash, is_any, NULL);
     uint64_t stamp = stamp_of(&f->st, clock_wall_ns());
 
-    if (!is_new && known != NULL && stamp != 0 && *known == stamp)
+    if (!is_new && is_unchanged(f))
         return 0;
     int rc = copy_content(m, f, is_new, e);
 
     if (rc == 0 && !copy_attributes(m, f))
         rc = failed(f, e);
-    if (known == NULL && m->stamps.count < STAMPS_MAX) {
-        known = xmalloc(sizeof(*known));
-        map_add(&m->stamps, f->path_hash, known);
+    if (f->known != NULL) {
+        f->known->stamp = rc == 0 && m->job->pause == NULL && stamps_show_writes(f->fd) ? stamp : 0;
+        f->known->hollow = m->ledger->outlines;
     }
-    if (known != NULL)
-        *known = rc == 0 && m->job->pause == NULL && stamps_show_writes(f->fd) ? stamp : 0;
     return rc;
 }
 
@@ -187,21 +187,30 @@ static int copy_file(struct mirror *m, const struct entry *f, bool is_new, struc
 
 static int copy_entry(struct mirror *m, struct entry *f, struct err *e);
 
-static int copy_hard_link(struct mirror *m, const struct entry *f, struct err *e)
+/* The names of a file must all be placeholders or all have content, or they would fall apart. */
+static int copy_hard_link(struct mirror *m, const struct entry *f, bool has_placeholder,
+                          struct err *e)
 {
-    CLEANUP_FREE char *name =
-        xasprintf("inode-%ju-%ju", (uintmax_t)f->st.st_dev, (uintmax_t)f->st.st_ino);
-    struct entry shared = { .fd = f->fd,
-                            .to_fd = m->folder_fd,
-                            .name = name,
-                            .path_hash = hash_str(name, 0),
-                            .shared = true };
+    CLEANUP_FREE char *name = xasprintf("%s-%ju-%ju", m->ledger->outlines ? "hollow" : "inode",
+                                        (uintmax_t)f->st.st_dev, (uintmax_t)f->st.st_ino);
+    struct ledger_file *all = ledger_file(&m->shared, hash_str(name, 0));
+    struct entry shared = { f->fd, .to_fd = m->folder_fd, name, .known = all, .shared = true };
+
+    if (has_placeholder && all != NULL && faccessat(m->folder_fd, name, F_OK, 0) < 0) {
+        all->hollow = true;
+        return 0;
+    }
+    m->split_link |= all != NULL && all->hollow;
     int rc = copy_entry(m, &shared, e);
 
     if (rc == 0)
         rc = remove_entry(f->to_fd, f->name, e);
     if (rc == 0 && linkat(m->folder_fd, name, f->to_fd, f->name, 0) < 0)
         return failed(f, e);
+    if (rc == 0 && f->known != NULL && !m->ledger->outlines) {
+        f->known->stamp = all != NULL ? all->stamp : 0;
+        f->known->hollow = false;
+    }
     return rc;
 }
 
@@ -257,6 +266,8 @@ static bool is_reusable(const struct entry *f)
     if (fstatat(f->to_fd, f->name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
         (st.st_mode & S_IFMT) != (f->st.st_mode & S_IFMT))
         return false;
+    if (f->known != NULL && f->known->hollow)
+        return is_unchanged(f) && st.st_size == f->st.st_size;
     return S_ISDIR(st.st_mode) || (S_ISREG(st.st_mode) && (f->shared || st.st_nlink == 1));
 }
 
@@ -267,10 +278,20 @@ static int copy_entry(struct mirror *m, struct entry *f, struct err *e)
     /* A bound folder may contain the copy. */
     if (rc < 0 || (f->st.st_dev == m->folder_st.st_dev && f->st.st_ino == m->folder_st.st_ino))
         return rc;
-    if (S_ISREG(f->st.st_mode) && f->st.st_nlink > 1 && !f->shared)
-        return copy_hard_link(m, f, e);
-    bool is_new = !is_reusable(f);
+    if (S_ISREG(f->st.st_mode) && !f->shared) {
+        f->known = ledger_file(m->ledger, f->path_hash);
+        if (m->ledger->outlines && f->known != NULL)
+            f->known->look = 0; /* the outline becomes the parent */
+        if (m->ledger->outlines && !is_unchanged(f))
+            return 0;
+    }
+    const bool is_hollow = f->known != NULL && f->known->hollow, is_new = !is_reusable(f);
+    /* The reader notices a change by the new inode, so the old one must not be free yet. */
+    CLEANUP_CLOSE int old =
+        is_hollow && is_new ? openat(f->to_fd, f->name, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
 
+    if (S_ISREG(f->st.st_mode) && f->st.st_nlink > 1 && !f->shared)
+        return copy_hard_link(m, f, is_hollow && !is_new, e);
     if (is_new)
         rc = remove_entry(f->to_fd, f->name, e);
     if (rc < 0)
@@ -297,22 +318,33 @@ struct mirror *mirror_new(struct volumes_job *job, const char *folder, struct er
     return TAKE_PTR(m);
 }
 
-int mirror_update(struct mirror *m, int source_fd, const char *name, struct err *e)
+int mirror_update(struct mirror *m, int source_fd, const char *name, struct ledger *l,
+                  struct err *e)
 {
-    struct entry top = {
-        .fd = source_fd, .to_fd = m->folder_fd, .name = name, .path_hash = hash_str(name, 0)
-    };
+    struct entry top = { .fd = source_fd, .to_fd = m->folder_fd, .name = name };
 
-    return copy_entry(m, &top, e);
+    m->ledger = l;
+    m->split_link = false;
+    int rc = copy_entry(m, &top, e);
+
+    return rc == 0 && m->split_link ? copy_entry(m, &top, e) : rc;
+}
+
+void mirror_expire(const char *folder, int64_t age_s)
+{
+    CLEANUP_DIR DIR *dir = opendir(folder);
+    struct stat st;
+
+    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
+        if (fstatat(dirfd(dir), d->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            llabs(clock_wall_ns() / TEXT_NS_PER_S - st.st_ctim.tv_sec) > age_s)
+            (void)remove_entry(dirfd(dir), d->d_name, NULL);
+    }
 }
 
 void mirror_free(struct mirror *m)
 {
-    size_t at = 0;
-
-    for (void *stamp; (stamp = map_each(&m->stamps, &at)) != NULL;)
-        free(stamp);
-    map_deinit(&m->stamps);
+    ledger_clear(&m->shared);
     (void)close(m->folder_fd);
     (void)remove_entry(AT_FDCWD, m->folder, NULL); /* its owner tries again */
     free(m);

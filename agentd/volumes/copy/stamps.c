@@ -40,6 +40,14 @@ bool stamps_show_writes(int fd)
     return fstatfs(fd, &fs) == 0 && fs.f_type != TMPFS_MAGIC && fs.f_type != RAMFS_MAGIC;
 }
 
+bool stamps_last(int fd)
+{
+    struct statfs fs;
+    uint32_t type = fstatfs(fd, &fs) == 0 ? (uint32_t)fs.f_type : 0;
+
+    return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC;
+}
+
 uint64_t stamp_include(uint64_t folder_stamp, uint64_t stamp, const struct stat *st)
 {
     /* rsync keeps a hard link only if it sees all names of the file. */

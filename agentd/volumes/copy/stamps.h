@@ -30,6 +30,9 @@ uint64_t stamp_of(const struct stat *st, int64_t since_ns);
 /* Tells whether, on the file system of fd, a write through mmap after a sync changes the stamp. */
 bool stamps_show_writes(int fd);
 
+/* Tells whether that file system is known to give every change a new stamp, also over days. */
+bool stamps_last(int fd);
+
 /* Returns a folder's stamp with that of one more of its entries in it. */
 uint64_t stamp_include(uint64_t folder_stamp, uint64_t stamp, const struct stat *st);
 

@@ -18,6 +18,9 @@
 
 /* Copies whose id begins with this are removed when the agent starts. */
 #define VOLUMES_TEMPORARY "tmp-"
+/* This copy keeps the placeholders between captures. It may be removed while none runs. */
+#define VOLUMES_PLACEHOLDERS VOLUMES_TEMPORARY "placeholders"
+enum { VOLUMES_PLACEHOLDERS_KEEP_S = 2 * 24 * 3600 };
 
 enum { VOLUMES_STEPS_MAX = 1024 }; /* further steps of a list are ignored */
 
@@ -156,7 +159,11 @@ struct volumes_source {
     bool is_volume;
     const Skep__VolumeMark *expected; /* may be NULL */
     int fd;                           /* the caller opens it for a path, and always closes it */
+    const char *key, *parent_id;      /* its lasting name, and its last snapshot or "" */
     void *ctx;
+    /* What read() sets: the new snapshot, and how many of its files are just the parent's. */
+    const char *snapshot_id;
+    uint64_t reused_count;
     /* The results. A source that has failed already is left out. */
     int rc;
     struct err err;
@@ -170,17 +177,20 @@ struct volumes_view {
     const char *disk;  /* of a copy: the reader fails as soon as disk_room_check() does */
     bool draft;        /* files may change or vanish, and a reading during a pause follows */
     uint64_t until_ms; /* not 0: containers are paused, and the reader times out then */
+    /* Of a copy: a snapshot or NULL. The reader takes from it the files with the same size,
+     * modification time and, unless this is a draft, inode. -ERR_CORRUPT says that it could not. */
+    const char *parent_id;
 };
 
 struct volumes_capture {
     struct volumes_source *sources;
     size_t count;
     const char *scratch; /* the path of a NEW_COPY; NULL if the disk is full */
+    const char *ledgers; /* a folder for a cache, which is created */
     int cancel_fd;
     struct arena *arena;
     /* May be called several times for a source; the last call counts. */
-    int (*read)(const struct volumes_source *source, const struct volumes_view *view,
-                struct err *e);
+    int (*read)(struct volumes_source *source, const struct volumes_view *view, struct err *e);
 };
 
 /* Blocks, and so runs on a thread of the caller. A REMOVE_COPY of the scratch must follow, whose

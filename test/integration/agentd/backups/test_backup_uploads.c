@@ -157,7 +157,7 @@ TEST(a_group_is_stored_as_it_was_during_one_pause)
     expect_equal("then", restore(0));
     expect_equal("folder.then", restore(1));
     fails(result(2)->error, "missing: No such file", false);
-    sh("grep -qx two %s; rmdir a/skep-copies", restore(3));
+    sh("grep -qx two %s; [ $(ls a/skep-copies) = tmp-placeholders ]", restore(3));
     ck_assert_ptr_nonnull(strstr(result(0)->snapshots[0]->description, "\"of\":\"a\""));
     ck_assert_uint_eq(fake_engine_count(a.engine, PAUSE), 1);
     ck_assert_uint_eq(fake_engine_count(a.engine, "POST /exec/"), 1);

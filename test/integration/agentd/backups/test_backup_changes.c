@@ -1,0 +1,246 @@
+/* Backs a volume up night after night with real restic, and compares each restore with the volume.
+ * TEST_RESTIC names another restic, and TEST_SEED other changes. */
+#include "test/lib/copies_rig.h"
+
+#include <sys/mman.h>
+
+#include "agentd/backups/backups.h"
+#include "common/buf.h"
+
+FILE_NEEDS("root rsync restic");
+
+#define RESTIC "RESTIC_PASSWORD=secret bin/real -q --no-cache -r repository "
+#define WRITER(state)                                                                              \
+    "[{\"Id\":\"" RUNNER "\",\"State\":\"" state "\",\"Mounts\":[{\"Name\":\"db\",\"RW\":true}]}]"
+#define KEPT "a/skep-copies/tmp-placeholders"
+/* `tamper` keeps the size and the modification time. */
+#define TOOLS                                                                                      \
+    "time=$PWD/time; tamper() { touch -r $1 $time; echo $n | dd status=none conv=notrunc of=$1\n"  \
+    "touch -r $time $1; }; swap() { mv $1 swapped; mv $2 $1; mv swapped $2; }; cd " DATA "\n"
+
+enum { OLD_BYTES = 8 << 20 };
+
+static const char *const changes[] = {
+    "tamper x/f",
+    "tamper y/h",
+    "tamper capable; setfattr -n security.capability -v 0sAQAAAgAgAAAAAAAAAAAAAAAAAAA= capable",
+    "swap x y",
+    "swap x/f y/f",
+    "swap x/in y/in",
+    "swap x/in kind",
+    "echo $n >new$n",
+    "echo $n >>x/f; touch -r y/f x/f",
+    "cp -a y/f copy; tamper copy; rm y/f; cp -a copy y/f",
+    "ln -f x/h name$((n % 2))",
+    "rm -f name0 new*",
+    "cp -a x/h copy; mv copy x/h",
+    "chmod 4$((n % 8))50 y/f; setfattr -n user.n -v $n y/f x",
+    "rm -r kind; if [ $((n % 2)) = 0 ]; then echo $n >kind; else ln -s $n kind; fi",
+    "mv moving$(ls | sed -n 's/^moving//p') moving$n",
+};
+
+static struct arena arena;
+static struct engine_state engine = { .files_known = true };
+static struct backups_options options;
+static struct backups *backups;
+static struct prng prng;
+static char *parent, *mapped;
+static unsigned nights, change_count;
+
+static void ignore(void *ctx)
+{
+    (void)ctx;
+}
+
+static void restart_agent(void)
+{
+    backups_free(backups);
+    restart(&a);
+    options.volumes = a.volumes;
+    backups = backups_new(&options);
+}
+
+static void setup(void)
+{
+    const char *seed = getenv("TEST_SEED");
+
+    setup_on_disk();
+    prng_init(&prng, seed != NULL ? strtoull(seed, NULL, 10) : 1);
+    sh("mkdir bin; ln -s ${TEST_RESTIC:-/usr/bin/restic} bin/real; ln -s real bin/restic\n"
+       "(cd " DATA "; head -c %d /dev/urandom >old; ln old old2; mkdir -p x/in y/in moving kind\n"
+       "for f in x/f y/f x/h y/h x/in/f y/in/f capable mapped; do echo $f 1234 >$f; done; >empty\n"
+       "touch -r x/f y/f x/h y/h x/in/f y/in/f; ln x/h y/h2; ln y/h h; echo l >l; ln l moving/l\n"
+       "chmod 4755 capable; n=0; cd \"$0\"; " TOOLS "%s)\n" RESTIC "init & sleep 3.1; wait",
+       OLD_BYTES, changes[2]);
+    ck_assert_int_eq(setenv("PATH", arena_printf(&arena, "%s/bin:/usr/bin:/bin", dir), 1), 0);
+    CLEANUP_CLOSE int fd = open(DATA "/mapped", O_RDWR | O_CLOEXEC);
+
+    mapped = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    options = (struct backups_options){ .loop = loop,
+                                        .pauses = a.options.pauses,
+                                        .engine_state = &engine,
+                                        .state_dir = a.state_dir,
+                                        .run_dir = a.state_dir,
+                                        .engine_socket = a.socket,
+                                        .engine_calls = ENGINE_CALLS_EXEC,
+                                        .on_status = ignore };
+    a.options.quiet_ms = 1;
+    parent = (char *)"";
+    answer(&a, LIST, 200, WRITER("paused"));
+    restart_agent();
+}
+
+static void clean_up(void)
+{
+    (void)munmap(mapped, 1);
+    backups_free(TAKE_PTR(backups));
+    (void)umount2(DATA "/memory", MNT_DETACH);
+    (void)umount2("a/skep-copies", MNT_DETACH);
+    teardown();
+    arena_deinit(&arena);
+}
+
+FIXTURE(setup, clean_up);
+
+static void change(const char *script)
+{
+    sh("n=%u; " TOOLS "%s", 100 + ++change_count, script);
+}
+
+static void change_at_random(unsigned count)
+{
+    while (count-- > 0) {
+        uint64_t n = prng_next(&prng) % (ARRAY_LEN(changes) + 2);
+
+        if (n < ARRAY_LEN(changes))
+            change(changes[n]);
+        else
+            ++*mapped;
+    }
+}
+
+/* This includes the children that have ended. */
+static uint64_t read_bytes(void)
+{
+    CLEANUP_BUF struct buf counts = BUF_INIT(4096);
+
+    ck_assert_int_eq(buf_read_file(&counts, "/proc/self/io", NULL), 0);
+    return strtoull(buf_str(&counts) + strlen("rchar: "), NULL, 10);
+}
+
+static void begin_backup(void)
+{
+    Skep__BackupJob *job = MESSAGE_NEW(&arena, backup_job);
+    Skep__BackupItem *item = MESSAGE_NEW(&arena, backup_item);
+
+    item->type = SKEP__BACKUP_ITEM__TYPE__VOLUME;
+    item->name = (char *)"db";
+    item->path = (char *)"/skep/db";
+    job->id = arena_printf(&arena, "%u", ++nights);
+    job->parent_id = parent;
+    job->access = MESSAGE_NEW(&arena, backup_access);
+    job->access->repository = arena_printf(&arena, "%s/repository", dir);
+    job->access->password = (char *)"secret";
+    job->step = MESSAGE_NEW(&arena, backup_step);
+    job->step->action = SKEP__BACKUP_STEP__ACTION__UPLOAD;
+    job->step->snapshot = MESSAGE_NEW(&arena, backup_snapshot);
+    job->step->snapshot->item = item;
+    backups_set_jobs(backups, &job, 1);
+}
+
+/* Makes and checks a backup, and tells whether it has read the old file. `late` is a change between
+ * the live pass and the pause, or NULL. */
+static bool night(const char *late)
+{
+    const unsigned lists = fake_engine_count(a.engine, LIST);
+    const uint64_t before = read_bytes();
+    const Skep__BackupJobStatus *s = NULL;
+
+    begin_backup();
+    if (late != NULL) {
+        answer_once(&a, LIST, WRITER("running"));
+        wait_for_requests(&a, LIST, lists + 1);
+        change(late);
+        ++*mapped;
+    }
+    while ((s = backups_report(backups, &arena)->statuses[0])->state ==
+           SKEP__BACKUP_STEP__STATE__RUNNING)
+        turn();
+    const bool has_read = read_bytes() - before >= OLD_BYTES;
+
+    succeeds(s->error);
+    parent = arena_strdup(&arena, s->snapshots[0]->id);
+    sh("rm -rf out; " RESTIC "restore --no-lock --target out %s >/dev/null", parent);
+    expect_equal(DATA, "out/skep/db");
+    sh("[ ! -d " KEPT " ] || ! find " KEPT " -type f -exec cat {} + | tr -d '\\0' | grep -q ''");
+    return has_read;
+}
+
+TEST(random_changes_are_stored_and_the_rest_is_not_read)
+{
+    ck_assert(night(NULL)); /* in place */
+    for (unsigned i = 0; i < 10; i++) {
+        const bool is_quiet = i % 4 == 3;
+        const unsigned lists = fake_engine_count(a.engine, LIST);
+
+        change_at_random(4);
+        if (i % 2 == 1)
+            let_files_age();
+        if (!is_quiet)
+            change("echo $n >busy");
+        if (i == 6)
+            restart_agent(); /* removes the placeholders */
+        ck_assert_msg(!night(is_quiet ? NULL : changes[prng_next(&prng) % ARRAY_LEN(changes)]),
+                      "night %u has read everything", i);
+        ck_assert(is_quiet == (fake_engine_count(a.engine, LIST) == lists));
+    }
+}
+
+TEST(a_late_change_of_a_placeholder_is_stored_with_all_its_names)
+{
+    change("echo $n >busy");
+    ck_assert(night(NULL));
+    change("echo $n >busy");
+    ck_assert(!night("tamper x/f; mv moving a; swap x/in y/in"));
+}
+
+static bool busy_night(void)
+{
+    change("echo $n >busy");
+    return night(NULL);
+}
+
+TEST(zeros_are_not_stored_when_the_parent_or_the_cache_fails)
+{
+    ck_assert(busy_night());
+    sh(RESTIC "forget %s >/dev/null", parent);
+    ck_assert(busy_night());
+    /* The parent is unreadable or lacks the files, and restic says nothing of it. */
+    sh("cd repository/snapshots; for f in %s*; do echo damage >$f; done; rm -rf %s/restic-cache",
+       parent, a.state_dir);
+    ck_assert(busy_night());
+    sh("touch " KEPT "/*-%.8s/x/f", parent);
+    ck_assert(busy_night());
+    sh("rm -r $(find repository/data -type f -size +1M); " RESTIC "rebuild-index >/dev/null 2>&1");
+    ck_assert(busy_night());
+    sh("truncate -s -24 %s/backup-ledgers/*", a.state_dir);
+    ck_assert(busy_night());
+    ck_assert(!busy_night());
+}
+
+TEST(only_the_changes_need_room_and_a_file_in_memory_is_always_read)
+{
+    sh("mkdir -p a/skep-copies " DATA "/memory; mount -t tmpfs -o size=4M none a/skep-copies\n"
+       "mount -t tmpfs none " DATA "/memory; echo m >" DATA "/memory/f");
+    CLEANUP_CLOSE int fd = open(DATA "/memory/f", O_RDWR | O_CLOEXEC);
+
+    (void)munmap(mapped, 1);
+    mapped = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    ++*mapped;
+    ck_assert(night(NULL)); /* in place, with a pause */
+    let_files_age();
+    ck_assert(!night(NULL));
+    sh("ls " KEPT "/*/old >/dev/null");
+    ++*mapped;
+    ck_assert(!night(NULL));
+}
