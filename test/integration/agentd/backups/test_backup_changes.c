@@ -213,7 +213,7 @@ static bool busy_night(void)
 TEST(zeros_are_not_stored_when_the_parent_or_the_cache_fails)
 {
     ck_assert(busy_night());
-    sh(RESTIC "forget %s >/dev/null", parent);
+    sh(RESTIC "forget %s >/dev/null; rm -rf %s/restic-cache", parent, a.state_dir);
     ck_assert(busy_night());
     /* The parent is unreadable or lacks the files, and restic says nothing of it. */
     sh("cd repository/snapshots; for f in %s*; do echo damage >$f; done; rm -rf %s/restic-cache",
