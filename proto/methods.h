@@ -303,7 +303,7 @@ enum {
     X(BACKUP_CONFIGURE, PB(backup_configure_request), PB(backup_repository), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
       OPERATORS, FORWARD, ADMIN, ROLE, "backup configure", CALL(backup_configure_call)) \
     X(BACKUP_RUN, PB(backup_run_request), PB(backup_run), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \
-      OPERATORS, FORWARD, ADMIN, ROLE, "backup run", CHANGE_AND_READ(control_backup_run, control_backup_running)) \
+      OPERATORS, FORWARD, DEPLOYER, MAY(backup_run), "backup run", CHANGE_AND_READ(control_backup_run, control_backup_running)) \
     X(BACKUP_REMOVE, PB(backup_remove_request), PB(backup_list_response), CALL_CHANGES | CALL_IS_NEW | CALL_AUDITED, \
       OPERATORS, FORWARD, ADMIN, ROLE, "backup rm", CALL(backup_remove_call)) \
     X(BACKUP_RESTORE, PB(backup_restore_request), PB(backup_run), CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED, \

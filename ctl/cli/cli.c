@@ -219,6 +219,7 @@ struct context *ctl_context(struct ctl *c)
         .author = c->author,
         .batch = c->batch,
         .commit = c->commit,
+        .backup_id = c->backup_id,
         .consent = &c->consent,
         .client = c->client,
         .arena = &c->arena,

@@ -39,7 +39,7 @@ struct ctl {
     struct context context; /* see ctl_context() */
     const char *author;     /* for the context; NULL until it is first needed */
     uint64_t batch;
-    const char *commit;
+    const char *commit, *backup_id;
     struct consent consent;
     const char *project_name; /* of the Compose project that was loaded, or NULL */
     struct report report;

@@ -464,10 +464,13 @@ bool client_is_outage(int rc)
            rc == -ERR_STALE || rc == -ERR_BUSY || rc == -ERR_RATE;
 }
 
-void client_divert_writes(struct client *c, client_write_fn *fn, void *ctx)
+void *client_divert_writes(struct client *c, client_write_fn *fn, void *ctx)
 {
+    void *former = c->on_write_ctx;
+
     c->on_write = fn;
     c->on_write_ctx = ctx;
+    return former;
 }
 
 bool client_is_dry(const struct client *c)

@@ -120,7 +120,7 @@ typedef int client_write_fn(void *ctx, const struct client_request *r, ProtobufC
                             struct err *e);
 /* Starts a dry run, or ends it when fn is NULL. During a dry run only calls that are known to read
  * reach the manager. Mutations go to fn, and all other calls fail. */
-void client_divert_writes(struct client *c, client_write_fn *fn, void *ctx);
+void *client_divert_writes(struct client *c, client_write_fn *fn, void *ctx); /* the former ctx */
 /* Tells whether this is a dry run, in which there is nothing to wait for. */
 bool client_is_dry(const struct client *c);
 

@@ -31,6 +31,7 @@ struct context {
     const char *author;     /* who makes the changes, for the history; NULL: unknown */
     uint64_t batch;         /* changes with the same number make one revision of a stack; 0: none */
     const char *commit;     /* of the checkout that is deployed; may be NULL */
+    const char *backup_id;  /* as in Origin; may be NULL */
 
     struct consent *consent; /* NULL: there is none, and nobody to ask */
 };

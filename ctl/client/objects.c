@@ -28,6 +28,8 @@ int context_call(struct context *c, const struct client_request *r, ProtobufCMes
         origin.batch = c->batch;
         if (c->commit != NULL)
             origin.commit = (char *)c->commit;
+        if (c->backup_id != NULL)
+            origin.backup_id = (char *)c->backup_id;
         origin.confirmed = c->consent != NULL && c->consent->given;
         sent.origin = &origin;
     }

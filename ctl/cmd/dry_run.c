@@ -63,7 +63,8 @@ static int run_without_writes(struct ctl *c)
 
 int dry_run_or_run(struct ctl *c)
 {
-    if (!flags_exists(c->flags, "dry-run") || c->cmd->own_dry_run)
+    if (!flags_exists(c->flags, "dry-run") || c->cmd->own_dry_run ||
+        (flags_exists(c->flags, "with-data") && flags_bool(c->flags, "with-data")))
         return c->cmd->run(c);
     if (!cmd_lists(c->cmd, "dry-run") || !cmd_lists(c->cmd, "format"))
         return flags_bool(c->flags, "dry-run") ? run_without_writes(c) : c->cmd->run(c);

@@ -285,6 +285,8 @@ int up_prepare(struct up *u, struct err *e)
     /* Where a task can run also depends on its image, so this check comes after the builds. */
     if (rc == 0 && u->taking.phase == TAKE_OVER_PREPARED)
         rc = deployment_check_start(&u->deployment, start_copy, u, e);
+    if (rc == 0)
+        rc = deployment_back_up(&u->deployment, deploy_copy, u, e);
     return rc < 0 ? rc : make_shared_objects(u, e);
 }
 

@@ -64,8 +64,8 @@ const char *extension_unknown(struct arena *a, const char *key)
 {
     struct alike alike = { .typed = key, .size = strlen(key) };
 
-    if (strcmp(key, "protect") == 0)
-        return "protect belongs into the x-skep at the top of the file";
+    if (strcmp(key, "protect") == 0 || strcmp(key, "backup_before_release") == 0)
+        return arena_printf(a, "%s belongs into the x-skep at the top of the file", key);
     for (const struct key *k = extension_keys(); k->name != NULL; k++)
         alike_try(&alike, k->name);
     for (const struct key *k = extension_keys(); k->name != NULL; k++) {

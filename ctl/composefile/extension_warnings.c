@@ -13,7 +13,9 @@
 #include "ctl/model/edit.h"
 #include "ctl/show/terminal.h"
 
-#define TOP_ADVICE "the top of a file takes only \"x-skep: {mirror: SIZE}\" and \"protect: true\""
+#define TOP_ADVICE                                                                                 \
+    "the top of a file takes only \"x-skep: {mirror: SIZE}\" and \"protect: true\" or "            \
+    "\"backup_before_release: true\""
 
 static bool is_misspelled(struct arena *a, const struct member *m)
 {
@@ -118,8 +120,8 @@ static void check_protect(struct compose *c, const struct member *m)
     const char *text = compose_bool(m->value->text);
 
     if (strchr(text, '$') == NULL && strcmp(text, "true") != 0 && strcmp(text, "false") != 0)
-        compose_warn(c, m,
-                     "x-skep.protect: a deployment will refuse this value; write true or false");
+        compose_warn(c, m, "x-skep.%s: a deployment will refuse this value; write true or false",
+                     m->key);
 }
 
 static bool is_like(const char *key, const char *setting)
@@ -144,11 +146,13 @@ static bool check_top(struct compose *c, const struct member *m)
 
     for (size_t i = 0; m->value->kind == VALUE_MAP && i < m->value->count; i++)
         meant |= is_like_mirror(m->value->members[i].key) ||
-                 is_like(m->value->members[i].key, "protect");
+                 is_like(m->value->members[i].key, "protect") ||
+                 is_like(m->value->members[i].key, "backup_before_release");
     for (size_t i = 0; meant && i < m->value->count; i++) {
         const struct member *setting = &m->value->members[i];
 
-        if (strcmp(m->key, "x-skep") == 0 && strcmp(setting->key, "protect") == 0)
+        if (strcmp(m->key, "x-skep") == 0 && (strcmp(setting->key, "protect") == 0 ||
+                                              strcmp(setting->key, "backup_before_release") == 0))
             check_protect(c, setting);
         else if (strcmp(m->key, "x-skep") != 0 || strcmp(setting->key, "mirror") != 0)
             compose_warn(c, setting, "%s.%s has no effect%s; " TOP_ADVICE,

@@ -141,7 +141,7 @@ static const struct value *merge_value(struct arena *a, const struct key *key,
 bool merge_keeps_setting(const char *key)
 {
     return strncmp(key, "https", strlen("https")) == 0 || strcmp(key, "mirror") == 0 ||
-           strcmp(key, "protect") == 0;
+           strcmp(key, "protect") == 0 || strcmp(key, "backup_before_release") == 0;
 }
 
 /* DEVIATION: Compose replaces an extension as a whole, which would silently drop a route, its

@@ -284,6 +284,9 @@ static struct value *load_included(struct loader *l, const struct unit *parent,
     if (value_get(value_at(root, "x-skep"), "protect") != NULL)
         loader_warn(l, value_find(root, "x-skep"), "x-skep",
                     "protect has no effect in an included file; put it at the top of the main one");
+    if (value_get(value_at(root, "x-skep"), "backup_before_release") != NULL)
+        loader_warn(l, value_find(root, "x-skep"), "x-skep",
+                    "backup_before_release has no effect in an included file");
     for (size_t i = root->count; i-- > 0;) {
         const struct key *key = schema_find(keys_of_project()->root, root->members[i].key);
 

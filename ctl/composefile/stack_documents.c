@@ -29,7 +29,8 @@ static int interpolate_file(struct compose *c, const struct value **root, struct
         if (to->kind == VALUE_MAP &&
             (strncmp(m->key, "x-", 2) != 0 ||
              (strcmp(m->key, "x-skep") == 0 &&
-              (value_find(m->value, "mirror") != NULL || value_find(m->value, "protect") != NULL))))
+              (value_find(m->value, "mirror") != NULL || value_find(m->value, "protect") != NULL ||
+               value_find(m->value, "backup_before_release") != NULL))))
             rc = interpolate_tree(c->arena, &to->members[i], &c->variables, &to->members[i].value,
                                   e);
     }

@@ -244,10 +244,12 @@ static int record(void *ctx, const struct client_request *r, ProtobufCMessage **
 void dry_run_begin(struct dry_run *d, const struct context *c)
 {
     *d = (struct dry_run){ .context = *c };
-    client_divert_writes(c->client, record, d);
+    d->outer = client_divert_writes(c->client, record, d);
+    for (size_t i = 0; d->outer != NULL && i < d->outer->count; i++)
+        LIST_ADD(c->arena, d->count, d->writes, d->outer->writes[i]);
 }
 
 void dry_run_end(struct dry_run *d)
 {
-    client_divert_writes(d->context.client, NULL, NULL);
+    (void)client_divert_writes(d->context.client, d->outer != NULL ? record : NULL, d->outer);
 }

@@ -18,6 +18,7 @@ struct dry_write {
 
 struct dry_run {
     struct context context;
+    struct dry_run *outer; /* this one begins with its writes, and hands back to it */
     bool results_only; /* the caller sets it when it needs no tasks, which saves the leader work */
     bool rehearsal;    /* the caller sets it when a refusal ends a real command */
     /* The caller sets it when it will call dry_run_ask(), which then finds all missing grants. */

@@ -221,8 +221,8 @@ const char *history_words(struct context *c, const Skep__ServiceSpec *before,
 
         /* These words reach the logs of CI, and a command may hold a password in any form. */
         if (one.after != NULL &&
-            strstr("args entrypoint health-cmd ready-cmd backup-before backup-dump backup-check", one.field) !=
-                NULL)
+            strstr("args entrypoint health-cmd ready-cmd backup-before backup-dump backup-check",
+                   one.field) != NULL)
             one.after = "";
         if (!spec_change_is_bookkeeping(&one) || diff.count == 1)
             strings_add_once(c->arena, &parts,
@@ -454,13 +454,13 @@ static json_t *row_of(struct context *c, const Skep__History *h, const Skep__His
                               : worst->message;
 
     return json_pack(
-        "{sssssssssssssssbssss}", "Revision", arena_printf(c->arena, "%" PRIu64, entry->number),
+        "{sssssssssssssssbssssss}", "Revision", arena_printf(c->arena, "%" PRIu64, entry->number),
         "CreatedAt",
         arena_printf(c->arena, "%s ago", text_format_age(age, c->now_ns - entry->created_at)),
         "Time", text_format_time(at, entry->created_at), "Author", entry->author, "Change", change,
         "Outcome", outcome_text(worst->outcome), "Message", message, "Current",
         entry == history_latest(h), "Commit", entry->commit, "ShortCommit",
-        commit_short(c->arena, entry->commit));
+        commit_short(c->arena, entry->commit), "Backup", entry->backup_id);
 }
 
 int history_rows(struct context *c, enum history_of of, const char *ref, json_t **ret,

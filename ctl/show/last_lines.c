@@ -68,6 +68,8 @@ void last_lines_advise(struct ctl *c, const struct strings *service_ids)
             next = problem_to_follow(next, any = list->open[i]);
     }
     (void)fflush(c->out);
+    if (next != NULL && c->backup_id != NULL) /* it names the return with data */
+        (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, next->explanation));
     if (next != NULL)
         (void)fprintf(c->err, PROBLEM_NEXT "%s\n", problem_safe(&c->arena, next->command));
     else if (any != NULL && c->err_terminal != NULL) /* a leader of 0.6.0 gives no commands */

@@ -103,6 +103,10 @@ const Skep__PlanResponse *deployment_foresee(const struct deployment *d, deploym
 /* Fails if the managers foresee that a task of the deployment would not start. */
 int deployment_check_start(const struct deployment *d, deployment_fn *deploy, const void *ctx,
                            struct err *e) MUST_CHECK;
+/* deployment_backup.c: backs the project up if its file asks for that, and the deployment runs a
+ * migration or changes the image of a service with data. Call it just before the first change. */
+int deployment_back_up(const struct deployment *d, deployment_fn *deploy, const void *ctx,
+                       struct err *e) MUST_CHECK;
 /* Refuses images without a digest while DOCKER_CONTENT_TRUST is set. Call it before any change. */
 int deployment_check_trust(const struct deployment *d, struct err *e) MUST_CHECK;
 /* regression.c: the first notes the checkout's commit, and asks if it lacks the deployed one. Call

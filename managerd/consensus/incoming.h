@@ -36,8 +36,9 @@ struct incoming {
     uint32_t level; /* at least LEVEL_1 */
     uint8_t request_id[16];
     bool has_request_id;
-    char author[128];   /* as the client states it (Origin), made printable; may be "" */
-    const char *commit; /* as in Origin, and well formed; may be NULL */
+    char author[128];      /* as the client states it (Origin), made printable; may be "" */
+    const char *commit;    /* as in Origin, and well formed; may be NULL */
+    const char *backup_id; /* as in Origin; may be NULL */
     uint64_t batch;
     bool confirmed; /* as in Origin */
     /* What a call has got from external CAs (managerd/cluster/external_calls.h); NULL without them.

@@ -17,6 +17,7 @@
 #include "managerd/requests/core/harm.h"
 #include "managerd/requests/core/requests.h"
 #include "managerd/requests/part.h"
+#include "managerd/store/revisions.h"
 
 /* A read or change that waits for Raft. */
 struct control_work {
@@ -283,6 +284,8 @@ static void change_in_turn(struct control_work *w)
         rc = make_root(in, &env, &e);
     if (in->author[0] != '\0' || in->batch != 0)
         store_tx_author(tx, in->author, in->batch);
+    if (in->backup_id != NULL)
+        store_tx_backup(tx, in->backup_id);
     if (in->commit != NULL)
         store_tx_git_commit(tx, in->commit);
     if (rc == 0)

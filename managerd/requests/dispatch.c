@@ -434,6 +434,8 @@ static void take_origin(struct incoming *in, const Skep__Origin *origin)
     in->confirmed = origin != NULL && origin->confirmed;
     if (origin != NULL)
         in->batch = origin->batch;
+    if (origin != NULL && id_valid(origin->backup_id))
+        in->backup_id = arena_strdup(&in->arena, origin->backup_id);
     if (origin != NULL && commit_is_valid(origin->commit))
         in->commit = arena_strdup(&in->arena, origin->commit);
     if (origin != NULL && name[0] == '\0') /* an older follower does not name its local caller */

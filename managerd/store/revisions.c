@@ -121,6 +121,25 @@ const Skep__History *revisions_assemble(const struct store *s, const char *stack
     return h;
 }
 
+/* A rollback without data serves the data of a later revision, so it does not stand for `number`.
+ */
+const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t number)
+{
+    const Skep__HistoryEntry *found = NULL;
+    bool serves = false;
+
+    for (size_t i = 0; h != NULL && number != 0 && i < h->n_entries; i++) {
+        const Skep__HistoryEntry *e = h->entries[i];
+        bool has_backup = e->backup_id[0] != '\0';
+
+        if (serves && has_backup && e->restores == 0)
+            found = e;
+        serves =
+            e->number == number || (has_backup && e->restores == number) || (serves && e->scaling);
+    }
+    return found;
+}
+
 const char *revisions_stack_name(const Skep__ServiceSpec *spec)
 {
     const char *name = NULL;
@@ -471,6 +490,7 @@ static Skep__HistoryEntry *open_revision(struct recording *r, Skep__History *h)
     like.author = origin->author;
     like.batch = origin->batch;
     like.commit = origin->commit;
+    like.backup_id = origin->backup_id;
     if (r->added != NULL && (r->added->cause == SKEP__HISTORY_ENTRY__CAUSE__UPGRADE ||
                              r->added->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)) {
         like = *r->added;

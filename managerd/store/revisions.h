@@ -23,6 +23,10 @@ const char *revisions_stack_name(const Skep__ServiceSpec *spec);
 bool revisions_same_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* Also ignores forced updates. */
 bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
+/* Returns the release whose backup has the data that a stack's revision last served, or NULL. */
+const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t number);
+/* Makes the transaction's revision record a backup. */
+void store_tx_backup(struct store_tx *tx, const char *backup_id);
 
 /* ---- for apply.c ---- */
 

@@ -6,6 +6,7 @@
 #include "managerd/store/internal.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/tx_limit.h"
+#include "managerd/store/revisions.h"
 
 struct store_tx {
     Skep__Transaction message;
@@ -165,6 +166,11 @@ void store_tx_git_commit(struct store_tx *tx, const char *commit)
 void store_tx_audit(struct store_tx *tx, const Skep__AuditRecord *record)
 {
     tx->message.audit = (Skep__AuditRecord *)message_clone_arena(&tx->arena, &record->base);
+}
+
+void store_tx_backup(struct store_tx *tx, const char *backup_id)
+{
+    origin_of(tx)->backup_id = arena_strdup(&tx->arena, backup_id);
 }
 
 void store_tx_restores(struct store_tx *tx, const Skep__History *history, uint64_t number)

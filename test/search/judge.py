@@ -16,7 +16,8 @@ SILENCE_S = 30
 WAITS = re.compile('wait|watching|starting|stopping|copying|pulling|building(?!.* done)|updating', re.IGNORECASE)
 READS = {'ls', 'ps', 'logs', 'why', 'inspect', 'check', 'status', 'history', 'diff', 'what-if', 'info', 'events'}
 # A careful team declines advice that gives up data or a host.
-GIVES_UP = {'release', 'failover', 'restore', 'undelete', 'rm', 'remove', 'prune', 'down', 'leave', '--send'}
+GIVES_UP = {'release', 'failover', 'restore', 'undelete', 'rm', 'remove', 'prune', 'down', 'leave', '--send',
+            '--with-data'}
 
 
 @dataclass

@@ -10,7 +10,7 @@ WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
 ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
-    r'edit(-stored)?|up|scale [23]|'
+    r'return-with-data|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
     r'pause|rollback|prune|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
@@ -66,7 +66,7 @@ def check(script, apps, faults):
     for kind, *words in (action.split() for step in script.steps for action in (step.first, step.second) if action):
         if kind == 'fault':
             among(words[0], faults, 'fault')
-        if kind == 'migrate' and 'migrations' not in app:
+        if kind in ('migrate', 'return-with-data') and 'migrations' not in app:
             raise ValueError(f'{script.application} cannot migrate, because its app.toml has no migrations')
         if kind == 'edit-stored' and 'stored' not in app:
             raise ValueError(f'the app.toml of {script.application} names no stored file')
@@ -124,6 +124,7 @@ class Drawing:
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'),
                 (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'fetch'),
+                (4 * ('migrations' in self.app), 'return-with-data'),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 
     def step(self):

@@ -151,6 +151,27 @@ class Steps:
         if kind == 'rename' and self.is_judged() and self.scene.is_alone:
             self.scene.promise = 'the manual says that the failures of the old tasks do not condemn a release'
 
+    def do_return_with_data(self):
+        """Renames the column after a backup, and returns to the former version and its data."""
+        line, former, column = '"backup_before_release": true', self.deployed, self.main.files.column
+        text = (self.main.folder / 'compose.yaml').read_text()
+        self.main.substitute('compose.yaml', *((r'(?m)^x-skep: \{', f'x-skep: {{{line}, ') if '\nx-skep: {' in text
+                                               else (r'\A', f'x-skep: {{{line}}}\n')))
+        revision, number = self.laptop.ask('stack', 'history', self.name)[-1]['Revision'], next(self.numbers)
+        path = self.main.add_migration(number, f'RENAME COLUMN {column} TO text{number}')
+        self.main.commit(version=number, defect='', column=f'text{number}')
+        entries = self.visitors.acknowledged()
+        self.must('compose', 'up', '-d', '--build')
+        self.built = self.main.files
+        result = self.must('stack', 'rollback', '--to', revision, '--with-data', self.name, '--yes')
+        self.visitors.expect_only(entries)
+        self.fail('advice', 'gives up all writes since' not in result.text and 'the return names no time')
+        path.unlink()
+        (self.main.folder / 'compose.yaml').write_text(text)
+        self.main.commit(version=next(self.numbers), column=column)
+        self.give(former, is_certain=True)
+        self.scene.is_safe, self.scene.needs_correction = False, True
+
     def do_edit(self):
         self.main.commit(setting=next(self.numbers))
         self.deploy(self.main)

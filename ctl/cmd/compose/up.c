@@ -394,6 +394,7 @@ static const struct flag compose_up_flags[] = {
     FLAG_DRY_RUN_FORMAT,
     HIDDEN("menu", FLAG_BOOL),
     LIST("no-attach", 0, NULL, "Do not follow the logs of this service", NULL),
+    BOOL("no-backup", 0, "Deploy without the backup that backup_before_release asks for"),
     BOOL("no-build", 0, "Do not build an image, even if it is missing"),
     HIDDEN("no-color", FLAG_BOOL),
     BOOL("no-deps", 0, "Do not deploy the services that the named ones depend on"),

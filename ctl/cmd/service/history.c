@@ -3,27 +3,23 @@
 #include <string.h>
 
 #include "common/json_member.h"
-#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/backup/backup.h"
 #include "ctl/ops/history.h"
 #include "ctl/ops/protection.h"
 #include "ctl/show/output.h"
 #include "ctl/show/progress.h"
 #include "ctl/show/terminal.h"
+#include "common/model/level.h"
+#include "ctl/show/consent.h"
+#include "ctl/ops/service.h"
 
 /* ---- history ---- */
 
 static const struct column columns[] = {
-    { "Revision", "REVISION" },
-    { "CreatedAt", "CREATED" },
-    { "Time", "TIME" },
-    { "Author", "AUTHOR" },
-    { "Outcome", "OUTCOME" },
-    { "Change", "CHANGE" },
-    { "Message", "MESSAGE" },
-    { "Current", "CURRENT" },
-    { "Commit", "COMMIT" },
-    { "ShortCommit", "COMMIT" },
-    { NULL, NULL },
+    { "Revision", "REVISION" },  { "CreatedAt", "CREATED" }, { "Time", "TIME" },
+    { "Author", "AUTHOR" },      { "Outcome", "OUTCOME" },   { "Change", "CHANGE" },
+    { "Message", "MESSAGE" },    { "Current", "CURRENT" },   { "Commit", "COMMIT" },
+    { "ShortCommit", "COMMIT" }, { "Backup", "BACKUP" },     { NULL, NULL },
 };
 
 static const struct listing listing = {
@@ -43,6 +39,9 @@ static void explain_pauses(struct ctl *c, const json_t *rows)
         if (strcmp(json_member_text(row, "Outcome"), "paused") == 0)
             (void)fprintf(c->err, "Note: revision %s: %s\n", json_member_text(row, "Revision"),
                           terminal_line(&c->arena, json_member_text(row, "Message")));
+        if (c->out_terminal != NULL && json_member_text(row, "Backup")[0] != '\0')
+            (void)fprintf(c->err, "Note: revision %s began on the data of backup %.12s\n",
+                          json_member_text(row, "Revision"), json_member_text(row, "Backup"));
     }
 }
 
@@ -214,6 +213,32 @@ static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
     return status;
 }
 
+static int roll_back_with_data(struct ctl *c, const char *stack, uint64_t revision)
+{
+    Skep__BackupRestoreRequest body = SKEP__BACKUP_RESTORE_REQUEST__INIT;
+    ProtobufCMessage *m = NULL;
+    struct err e = { 0 };
+
+    if (!flags_given(c->flags, "to") || flags_bool(c->flags, "keep-secrets"))
+        return ctl_fail(c, "--with-data needs --to, and takes no --keep-secrets");
+    body.stack = (char *)stack;
+    body.revision = revision;
+    body.dry_run = true;
+    if (cluster_need_level(ctl_context(c), LEVEL_8, "a rollback with data", &e) < 0 ||
+        context_send(ctl_context(c), METHOD(BACKUP_RESTORE), &body.base, &m, &e) < 0)
+        return ctl_error(c, -(int)e.code, &e);
+    const Skep__BackupRun *plan = (const Skep__BackupRun *)m;
+
+    if (flags_bool(c->flags, "dry-run"))
+        return backup_print_plan(c, plan);
+    c->consent.given = c->consent.given || consent_ask(c, plan->notes, plan->n_notes, &e) == 0;
+    body.dry_run = false;
+    if (!c->consent.given ||
+        context_send(ctl_context(c), METHOD(BACKUP_RESTORE), &body.base, &m, &e) < 0)
+        return ctl_error(c, -(int)e.code, &e);
+    return flags_bool(c->flags, "detach") ? 0 : backup_follow(c, (const Skep__BackupRun *)m);
+}
+
 static int stack_rollback(struct ctl *c)
 {
     const char *stack = flags_arg(c->flags, 0);
@@ -232,6 +257,8 @@ static int stack_rollback(struct ctl *c)
         rc = flags_given(c->flags, "to")
                  ? history_find(before, flags_string(c->flags, "to"), &to, &e)
                  : history_stack_target(before, &to, &e);
+    if (rc == 0 && flags_bool(c->flags, "with-data"))
+        return roll_back_with_data(c, stack, to->number);
     if (rc == 0 && !flags_given(c->flags, "to") && !flags_given(c->flags, "keep-replicas"))
         keep.replicas = history_skips_scaling(before, to);
     if (rc == 0)
@@ -272,7 +299,7 @@ static int stack_rollback(struct ctl *c)
     "Lists the last ten revisions, oldest first; the last one is in effect. The outcome is applied " \
     "(no rolling update was needed), in progress, completed, paused, rolled back or superseded. "  \
     "A terminal also shows the git commit that was deployed, with -dirty if the checkout had "     \
-    "changes. --format also knows Time, Message, Current, Commit and ShortCommit."
+    "changes. --format also knows Time, Message, Current, Commit, ShortCommit and Backup."
 #define DIFF                                                                                       \
     "Without a revision, shows what the latest change did. With one, compares it with the current " \
     "revision. With two, shows the changes from the first to the second."
@@ -318,7 +345,7 @@ const struct cmd command_stack_rollback = {
     .summary = "Return a stack to an earlier revision",
     .details = "Restores the specs of all services, with their images, secrets and configs. Services that were added "
                "since are removed, and removed ones are created again. If one service is refused, nothing changes. "
-               "Data in volumes is not restored. A protected project normally keeps its migrations as they are.\n\n" WAITS,
+               "Only --with-data restores the data. A protected project normally keeps its migrations as they are.\n\n" WAITS,
     OPTIONS(FLAG_DETACH,
             FLAG_EXIT_CODE,
             FLAG_DRY_RUN,
@@ -328,6 +355,7 @@ const struct cmd command_stack_rollback = {
             FLAG_QUIET,
             FLAG_TO("the latest earlier release that did not fail"),
             FLAG_WAIT,
+            BOOL("with-data", 0, "Also restore the backup that was made when that revision last served, and give up later writes"),
             FLAG_YES),
 };
 /* clang-format on */

@@ -172,6 +172,8 @@ static int stack_deploy(struct ctl *c)
         rc = deployment_rehearse(&d, make, "never", &e);
     if (rc == 0 && !flags_bool(c->flags, "prune"))
         rc = second_writer_confirm(&d, former_services(&d), "--prune", &e);
+    if (rc == 0)
+        rc = deployment_back_up(&d, make, flags_string(c->flags, "resolve-image"), &e);
     if (rc == 0) {
         stack_mirrors_announce(&d);
         rc = make(&d, flags_string(c->flags, "resolve-image"), &e);
@@ -224,6 +226,7 @@ const struct cmd command_stack_deploy = {
             FLAG_DRY_RUN,
             FLAG_DRY_RUN_FORMAT,
             FLAG_PROGRESS,
+            BOOL("no-backup", 0, "Deploy without the backup that backup_before_release asks for"),
             BOOL("prune", 0, "Prune services that are no longer referenced"),
             FLAG_QUIET,
             STR("resolve-image", 0, NULL, "always",

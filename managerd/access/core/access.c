@@ -118,6 +118,10 @@ const char *access_stack_of(const struct store *s, const ProtobufCMessage *objec
         return ((const Skep__Volume *)object)->stack;
     if (type == &skep__mirror__descriptor)
         return ((const Skep__Mirror *)object)->stack;
+    if (type == &skep__backup_run__descriptor)
+        return ((const Skep__BackupRun *)object)->type == SKEP__BACKUP_RUN__TYPE__BACKUP
+                   ? ((const Skep__BackupRun *)object)->stack
+                   : "";
     if (type == &skep__project__descriptor)
         return ((const Skep__Project *)object)->name;
     if (type == &skep__image__descriptor)
@@ -163,5 +167,7 @@ bool access_sees(const struct access *who, const struct store *s, const Protobuf
         if (kind == of_stacks[i])
             return access_has_stack(who, access_stack_of(s, object));
     }
+    if (kind == SKEP__KIND__KIND_BACKUP_RUN)
+        return access_is_deployer(who) && access_has_stack(who, access_stack_of(s, object));
     return kind == SKEP__KIND__KIND_NODE || kind == SKEP__KIND__KIND_CLUSTER;
 }

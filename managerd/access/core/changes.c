@@ -129,6 +129,17 @@ static int may_project_protect(const struct scope *c, const void *request, struc
     return scope_has_stack(c, stack) ? 0 : refuse_change(e);
 }
 
+static int may_backup_run(const struct scope *c, const void *request, struct err *e)
+{
+    const Skep__BackupRunRequest *req = request;
+
+    if (req->type == SKEP__BACKUP_RUN__TYPE__BACKUP && req->cancel_id[0] == '\0' &&
+        req->n_names == 1 && scope_has_stack(c, req->names[0]))
+        return 0;
+    return err_set(e, ERR_PERMISSION,
+                   "a deployer may only back up one of its stacks; ask an admin");
+}
+
 static int may_volume_restore(const struct scope *c, const void *request, struct err *e)
 {
     const Skep__VolumeRestoreRequest *restore = request;
@@ -308,6 +319,8 @@ static int check_write(const struct scope *c, const Skep__Object *wrapped, struc
         return 0;
     if (kind == SKEP__KIND__KIND_CERTIFICATE) /* may_route_renew() has checked the request */
         return 0;
+    if (kind == SKEP__KIND__KIND_BACKUP_RUN || kind == SKEP__KIND__KIND_BACKUP_REPOSITORY)
+        return 0; /* may_backup_run() has checked the request */
     if (kind == SKEP__KIND__KIND_CLUSTER && old != NULL)
         return check_cluster(*wrapped->cluster, (const Skep__Cluster *)old, e);
     if (kind == SKEP__KIND__KIND_PROJECT)

@@ -34,5 +34,8 @@ bool backups_core_report(struct backups_core *b, const char *node_id,
 /* Adds an operator's backup or check to tx. Refuses it while any run is under way. */
 int backups_start_run(const struct core_env *env, const Skep__BackupRunRequest *request,
                       struct store_tx *tx, struct id *ret_id, struct err *e) MUST_CHECK;
+/* For a deployer: the backup has only the data of the one named stack, and removes no other. */
+int backups_start_own_run(const struct core_env *env, const Skep__BackupRunRequest *request,
+                          struct store_tx *tx, struct id *ret_id, struct err *e) MUST_CHECK;
 
 #endif

@@ -1,12 +1,15 @@
 /* Starts a backup or a check, or cancels a run. */
 #include "managerd/backups/core/backups.h"
 #include "managerd/model/control.h"
+#include "managerd/access/core/access.h"
 
 int control_backup_run(const struct control_env *env, const ProtobufCMessage *request,
                        struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
     const Skep__BackupRunRequest *req = (const Skep__BackupRunRequest *)request;
 
+    if (access_is_deployer(env->who))
+        return backups_start_own_run(env->core, req, tx, &subject->id, e);
     if (req->cancel_id[0] == '\0')
         return backups_start_run(env->core, req, tx, &subject->id, e);
     const ProtobufCMessage *found =

@@ -298,9 +298,15 @@ static void fill_for_leader(struct arena *a, const struct store *s, const Skep__
 
     job->access = repository->access;
     job->keep = repository->keep[0] != '\0' ? repository->keep : (char *)BACKUP_KEEP_DEFAULT;
-    job->paths = arena_array(a, repository->n_records + 1, sizeof(char *));
     for (size_t i = 0; i < repository->n_records; i++)
-        job->paths[job->n_paths++] = repository->records[i]->item->path;
+        LIST_ADD(a, job->n_paths, job->paths, repository->records[i]->item->path);
+    /* A backup stays while a revision records it, and a history has only so many revisions. */
+    EACH_OBJECT (Skep__History, h, s, SKEP__KIND__KIND_HISTORY) {
+        for (size_t i = 0; job->step->action == ACTION(PRUNE) && i < h->n_entries; i++) {
+            if (h->entries[i]->backup_id[0] != '\0')
+                LIST_ADD(a, job->n_paths, job->paths, h->entries[i]->backup_id);
+        }
+    }
     job->manifest = MESSAGE_NEW(a, backup_manifest);
     job->manifest->claim = backup_claim_of(a, s);
     job->manifest->run_id = run->id;

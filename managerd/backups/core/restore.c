@@ -17,12 +17,15 @@
 #include "common/model/task.h"
 #include "common/text_list.h"
 #include "managerd/backups/core/hostnames.h"
-#include "managerd/backups/core/internal.h"
+#include "managerd/backups/core/restore_planner.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/way_back.h"
+#include "managerd/store/each.h"
+#include "managerd/requests/core/rollback.h"
+#include "managerd/store/revisions.h"
 
 enum phase {
     FETCHING,   /* the nodes put the data beside the present data, while the services run */
@@ -305,6 +308,12 @@ static void set_run_state(struct pass *p, const Skep__Service *old, Skep__RunSta
 {
     Skep__Service service = *old;
 
+    /* No former task is left, and a pending rollback could start the version that it leaves. */
+    if (state == SKEP__RUN_STATE__RUN_ACTIVE && p->run->stack[0] != '\0' && p->run->revision == 0 &&
+        old->update_status != NULL) {
+        service.update_status = arena_dup(p->arena, old->update_status, sizeof(Skep__UpdateStatus));
+        service.update_status->state = SKEP__UPDATE_STATUS__STATE__COMPLETED;
+    }
     service.run_state = state;
     if (state == SKEP__RUN_STATE__RUN_ACTIVE && !is_ended_migration(p->env->store, old))
         service.start_count++;
@@ -356,6 +365,10 @@ static bool stop_services(struct pass *p)
             at_rest = false;
         for (size_t i = 0; i < step->n_service_ids; i++)
             restore_list_add(p->arena, &ids, &count, step->service_ids[i]);
+    }
+    EACH_OBJECT (Skep__Service, service, p->env->store, SKEP__KIND__KIND_SERVICE) {
+        if (p->run->revision != 0 && same(compose_label(service->spec, STACK_LABEL), p->run->stack))
+            restore_list_add(p->arena, &ids, &count, service->id);
     }
     for (size_t i = 0; i < count; i++) {
         const Skep__Service *service = store_service(p->env->store, ids[i]);
@@ -616,12 +629,47 @@ static void end_run(struct pass *p)
                     "cancelled.");
 }
 
+int restore_roll_back(const struct core_env *env, struct arena *a, const Skep__BackupRun *run,
+                      struct store_tx *tx, struct err *e)
+{
+    const Skep__History *h = revisions_assemble(env->store, run->stack, a);
+
+    store_tx_backup(tx, run->steps[0]->snapshot->run_id);
+    return h == NULL
+               ? err_set(e, ERR_NOT_FOUND, "the stack was removed")
+               : rollback_release(&(struct control_env){ .core = env, .arena = a }, h,
+                                  &(struct rollback_choice){ .number = run->revision }, tx, e);
+}
+
+/* Gives the stack its revision in a transaction of its own. Returns whether the start must wait. */
+static bool return_to_revision(struct pass *p)
+{
+    Skep__BackupStep *step;
+    struct err e = { 0 };
+
+    if (p->run->revision == 0 || p->run->error[0] != '\0' || is_given_up(p, p->run->steps[0]))
+        return false;
+    if (store_tx_action_count(p->tx) > 0)
+        return true;
+    if (restore_roll_back(p->env, p->arena, p->run, p->tx, &e) == 0) {
+        p->run->revision = 0;
+        return true;
+    }
+    store_tx_clear(p->tx);
+    p->run->error = arena_printf(p->arena, "the services stay stopped: %s", e.message);
+    for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;)
+        fail(step, p->run->error);
+    return false;
+}
+
 static void finish(struct pass *p)
 {
     end_stops(p);
     if (restore_hostnames(p->env->store, p->arena, p->run, p->tx))
         return;
     settle_data(p);
+    if (return_to_revision(p))
+        return;
     start_services(p);
     if (!has_open(p, ACTION(DISCARD)) && !has_open(p, ACTION(START)) && record_leftovers(p))
         end_run(p);

@@ -39,6 +39,10 @@ static inline void planner_note(struct planner *p, const char *note)
         restore_list_add(p->arena, &p->notes, &p->note_count, note);
 }
 
+/* restore.c: adds the rollback of run->stack, with its migrations, to an empty transaction. */
+int restore_roll_back(const struct core_env *env, struct arena *a, const Skep__BackupRun *run,
+                      struct store_tx *tx, struct err *e) MUST_CHECK;
+
 /* ---- restore_targets.c ---- */
 
 /* Lists the data that the request replaces, the named volume first. */

@@ -11,6 +11,7 @@
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
 #include "managerd/volumes/core/plan.h"
+#include "managerd/store/revisions.h"
 
 /* ---- from which backup ---- */
 
@@ -357,7 +358,9 @@ static void add_left_stopped(struct planner *p, struct restore_plan *plan)
     const struct store *s = p->env->store;
 
     EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
-        if (part_of_service(p, service->id) != NULL && restore_has_left_stopped(s, service))
+        if ((part_of_service(p, service->id) != NULL ||
+             (p->copy == NULL && planner_is_of_stack(p, service))) &&
+            restore_has_left_stopped(s, service))
             restore_list_add(p->arena, &plan->start_ids, &plan->start_count, service->id);
     }
 }
@@ -435,8 +438,8 @@ static int check_request(const struct store *s, const Skep__BackupRestoreRequest
     return 0;
 }
 
-int restore_plan_request(const struct core_env *env, struct arena *a, const struct restore_query *q,
-                         Skep__BackupRun **ret_run, struct err *e)
+static int plan_data(const struct core_env *env, struct arena *a, const struct restore_query *q,
+                     Skep__BackupRun **ret_run, struct err *e)
 {
     struct planner p = { .env = env, .arena = a, .q = q };
     int rc = check_request(env->store, q->request, e);
@@ -476,4 +479,41 @@ int restore_plan_request(const struct core_env *env, struct arena *a, const stru
     run->misfit = p.misfit;
     *ret_run = run;
     return 0;
+}
+
+int restore_plan_request(const struct core_env *env, struct arena *a, const struct restore_query *q,
+                         Skep__BackupRun **ret_run, struct err *e)
+{
+    Skep__BackupRestoreRequest req = *q->request;
+    const Skep__History *h = revisions_of_stack(env->store, req.stack);
+    const Skep__HistoryEntry *next = revisions_backup_of(h, req.revision);
+    char time[TEXT_TIME_MAX], age[TEXT_SHORT_MAX];
+    Skep__BackupRun *run = NULL;
+
+    if (req.revision == 0)
+        return plan_data(env, a, q, ret_run, e);
+    if (next == NULL || req.as_volume[0] != '\0')
+        return err_set(e, ERR_NOT_FOUND,
+                       "that revision ended without a backup; see 'ctl backup ls'");
+    req.run_id = next->backup_id;
+    int rc = plan_data(env, a, &(struct restore_query){ &req, q->catalog, q->confirmed }, &run, e);
+
+    if (run == NULL)
+        return rc;
+    if (run->n_gaps > 0)
+        return err_set(e, ERR_NOT_FOUND, "%s: %s", run->gaps[0]->item->name, run->gaps[0]->reason);
+    struct store_tx *trial = store_tx_new();
+    const int64_t at = run->steps[0]->snapshot->taken_at;
+
+    run->stack = req.stack;
+    run->revision = req.revision;
+    rc = restore_roll_back(env, a, run, trial, e);
+    store_tx_free(trial);
+    LIST_ADD(a, run->n_notes, run->notes,
+             arena_printf(a,
+                          "This gives up all writes since %.19sZ (%s ago). The present data is set "
+                          "aside, and 'ctl volume failover VOLUME --from ID' brings it back.",
+                          text_format_time(time, at), text_format_age(age, env->wall_ns - at)));
+    *ret_run = rc == 0 ? run : NULL;
+    return rc;
 }

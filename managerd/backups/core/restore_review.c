@@ -339,7 +339,7 @@ void planner_review(struct planner *p)
             continue;
         review_users(p, &p->parts[i]);
         review_data(p, p->parts[i].snapshot);
-        if (!p->parts[i].snapshot->item->disposable)
+        if (!p->parts[i].snapshot->item->disposable && p->q->request->revision == 0)
             review_services(p, &p->parts[i]);
     }
 }

@@ -235,6 +235,8 @@ struct removal retention_apply(struct arena *a, const struct catalog *c, const S
 
     for (size_t i = 0; i < job->n_paths; i++)
         keep_for_path(&s, job->paths[i], counts);
+    for (size_t i = 0; i < c->snapshot_count; i++)
+        s.kept[i] |= text_list_has(job->paths, job->n_paths, c->snapshots[i]->run_id);
     keep_last_of_all_data(&s);
     for (size_t i = 0; i < c->snapshot_count; i++) {
         const Skep__BackupItem *item = item_at(&s, i);

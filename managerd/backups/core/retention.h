@@ -18,7 +18,8 @@ struct removal {
     size_t manifest_count; /* the last ids; they must outlast the others, or those would count */
 };
 
-/* Applies job->keep, for a cluster that has the items of job->paths. */
+/* Applies job->keep, for a cluster that has the items of job->paths. A backup whose id is
+ * among them stays. */
 struct removal retention_apply(struct arena *a, const struct catalog *c,
                                const Skep__BackupJob *job);
 

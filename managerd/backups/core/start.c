@@ -5,6 +5,7 @@
 #include "managerd/backups/core/internal.h"
 #include "managerd/backups/core/retention.h"
 #include "managerd/store/each.h"
+#include "common/model/reason.h"
 
 #define DAY_NS (24 * HOUR_NS)
 /* A backup that has failed is repeated every hour, but not into the working day. */
@@ -253,10 +254,12 @@ static int check_may_start(const struct backup_pass *p, const Skep__BackupRunReq
                        "command in the real cluster");
     EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
         if (backup_run_state(run) == RUN_UNDER_WAY)
-            return err_set(e, ERR_PRECONDITION,
-                           "a backup, check or restore is under way (%.12s); wait for it, or end "
-                           "it with 'ctl backup run --cancel'",
-                           run->id);
+            return err_because(
+                e, REASON(IN_USE),
+                err_set(e, ERR_PRECONDITION,
+                        "a backup, check or restore is under way (%.12s); wait for it, or end "
+                        "it with 'ctl backup run --cancel'",
+                        run->id));
     }
     return 0;
 }
@@ -281,6 +284,28 @@ int backups_start_run(const struct core_env *env, const Skep__BackupRunRequest *
         new_check(&p);
     else
         new_backup(&p, chosen, request);
+    backup_store_new_run(&p);
+    *ret_id = id_from_str(p.run->id);
+    return 0;
+}
+
+int backups_start_own_run(const struct core_env *env, const Skep__BackupRunRequest *request,
+                          struct store_tx *tx, struct id *ret_id, struct err *e)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    struct backup_pass p = { .env = env, .arena = &a, .tx = tx };
+    bool chosen[BACKUP_ITEMS_MAX] = { 0 };
+
+    backup_records_load(&p);
+    int rc = check_may_start(&p, request, e);
+
+    if (rc < 0 || (rc = choose_named(&p, request->names[0], chosen, e)) < 0)
+        return rc;
+    for (size_t i = 0; i < p.all.count; i++)
+        chosen[i] = strcmp(p.all.items[i].item->stack, request->names[0]) == 0;
+    new_backup(&p, chosen, request);
+    p.run->n_steps--; /* PRUNE */
+    p.run->stack = request->names[0];
     backup_store_new_run(&p);
     *ret_id = id_from_str(p.run->id);
     return 0;

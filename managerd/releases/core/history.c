@@ -152,7 +152,7 @@ static void begin(struct release_look *l, const Skep__HistoryEntry *base, int64_
 static bool is_own_rollback(const Skep__Release *r, const Skep__HistoryEntry *entry)
 {
     return r != NULL && r->rollback == ROLLBACK(RETURNING) && entry->restores == r->base_number &&
-           entry->batch == 0 && entry->author[0] == '\0';
+           entry->batch == 0 && entry->author[0] == '\0' && entry->backup_id[0] == '\0';
 }
 
 /* A change joins only an ordinary watch. Otherwise it would inherit a wait for a host, or the lack

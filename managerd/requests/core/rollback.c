@@ -288,7 +288,8 @@ struct stack_rollback {
 static bool takes_part(const struct stack_rollback *b, const Skep__Service *now,
                        const Skep__ServiceSpec *then)
 {
-    return b->choice == NULL || b->choice->returns(b->choice->ctx, now, (Skep__ServiceSpec *)then);
+    return b->choice == NULL || b->choice->returns == NULL ||
+           b->choice->returns(b->choice->ctx, now, (Skep__ServiceSpec *)then);
 }
 
 /* Tells whether an operator's rollback leaves a migration as it is. m is NULL if `then` lacks it.

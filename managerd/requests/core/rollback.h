@@ -18,7 +18,8 @@ struct rollback_choice {
     bool partial; /* some services stay, so the others must not collide with them */
     bool deploys; /* the revision comes as an ordinary update, because it undoes a rollback */
     /* Tells whether a service takes part, and may edit its spec. `now` is NULL for a service that
-     * would be created, and `then` while its former spec is not known or if it has none. */
+     * would be created, and `then` while its former spec is not known or if it has none. NULL: all
+     * do. */
     bool (*returns)(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then);
     void *ctx;
 };

@@ -76,6 +76,41 @@ static const char *options_of(struct scan *s, struct way w)
                         w.to->number);
 }
 
+/* Returns the last revision that worked before a release with a backup, or 0. The leader's own
+ * revisions have no batch. They and the failed ones have served changed data. */
+static uint64_t find_served(const Skep__History *h)
+{
+    bool has_backup = false;
+
+    for (size_t i = h != NULL ? h->n_entries : 0; i-- > 0;) {
+        const Skep__HistoryEntry *e = h->entries[i];
+        bool has_data = e->backup_id[0] != '\0';
+
+        if (has_backup && (e->batch != 0 || has_data) && !revision_holds_failure(h, e))
+            return e->number;
+        if (has_data ? e->restores != 0 : e->batch != 0 && !e->scaling && e->restores == 0)
+            break;
+        has_backup |= has_data;
+    }
+    return 0;
+}
+
+/* It gives up writes, so it is never the problem's own command. */
+static void name_return_with_data(struct scan *s, Skep__Problem *p, const char *stack)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__History *h = stack != NULL ? revisions_assemble(s->store, stack, &a) : NULL;
+    const Skep__HistoryEntry *next = revisions_backup_of(h, find_served(h));
+    char time[TEXT_TIME_MAX];
+
+    if (next != NULL)
+        scan_explain(
+            s, p,
+            "If the former version cannot use the present data, 'ctl stack rollback --to %" PRIu64
+            " --with-data %s' gives up all writes since the backup before %.19sZ",
+            find_served(h), shell_quote(&a, stack), text_format_time(time, next->created_at));
+}
+
 /* A stack goes back as a whole, unless that would also undo other releases. */
 void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service)
 {
@@ -85,6 +120,8 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
     Skep__StackRollbackRequest all = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     Skep__ServiceUpdateRequest one = SKEP__SERVICE_UPDATE_REQUEST__INIT;
 
+    if (s->offer_cost < OFFER_COST_MAX)
+        name_return_with_data(s, p, revisions_stack_name(service->spec));
     if (good == NULL || s->offer_cost >= OFFER_COST_MAX)
         return;
     all.stack = (char *)revisions_stack_name(service->spec);
