@@ -12,7 +12,7 @@
     X(swarm_init) X(swarm_join) X(swarm_join_token) X(swarm_leave) X(swarm_renew) X(swarm_unlock) \
         X(swarm_unlock_key) X(swarm_update) X(swarm_ca) \
     X(backup_configure) X(backup_run) X(backup_ls) X(backup_check) X(backup_restore) X(backup_accept) X(backup_rm) \
-        X(backup_files) X(backup_fetch) X(backup_export) X(backup_import) X(backup_export_state) \
+        X(backup_files) X(backup_fetch) X(backup_drill) X(backup_export) X(backup_import) X(backup_export_state) \
     X(cluster_create) X(cluster_add) X(cluster_remove) X(cluster_update) X(cluster_upgrade) \
     X(context_create) X(context_ls) X(context_inspect) X(context_use) X(context_rm) X(dial_stdio) \
     X(dns_configure) \

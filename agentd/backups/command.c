@@ -227,6 +227,7 @@ int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
                          .output = output,
                          .heard_ms = clock_now_ms(),
                          .silence_ms = silence_s * 1000 };
+    bool is_check = job->spec->step->action == SKEP__BACKUP_STEP__ACTION__TEST;
     int rc;
 
     c.end_ms = c.heard_ms + c.silence_ms * (output != NULL ? SILENCES_PER_DUMP : 1);
@@ -234,6 +235,8 @@ int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
         (void)poll(NULL, 0, POLL_MS);
     if (rc == 0)
         rc = create(&c, command->value, e);
+    if (rc == 0 && is_check) /* it needs no record, because it ends with the drill's copy */
+        return (rc = run(&c, e)) < 0 ? err_wrap(e, rc, "its check failed") : 0;
     if (rc == 0)
         rc = buf_replace_file(job->o->run_dir, RECORD,
                               arena_printf(&job->arena, "%s %s", c.container, c.exec_id), e);

@@ -151,6 +151,8 @@ static Skep__LogOrigin *origin_of_labels(const json_t *container, Skep__LogOrigi
     o->short_name = (char *)docker_json_str(labels, PROJECT_LABEL_SERVICE);
     o->slot = slot != NULL && dot - slot < ID_CHARS ? strtoull(slot + 1, NULL, 10) : 0;
     o->one_off = strcmp(docker_json_str(labels, COMPOSE_LABEL_ONE_OFF), "True") == 0;
+    if (docker_json_get(labels, KEPT_NEVER_LABEL) != NULL)
+        return NULL;
     return id_valid(o->task_id) && id_valid(o->service_id) ? o : NULL;
 }
 

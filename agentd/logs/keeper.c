@@ -8,6 +8,7 @@
 #include "common/inbox.h"
 #include "common/log.h"
 #include "common/model/compose_rules.h"
+#include "common/model/kept_logs.h"
 
 enum { RUNNING_MAX = 64, COPIES_MAX = 2000, HOLD_MS_MAX = 2000, TIDY_MS = 2000, STOP_MS = 200 };
 /* Copies that nobody waits for leave the engine to the containers' replacements. */
@@ -114,6 +115,9 @@ static void keep(struct agent *ag, const char *container_id, const struct task_e
     int64_t since_ns, until_ns = 0, now_ns = clock_wall_ns();
     size_t count = 0;
 
+    if (en != NULL && en->assignment != NULL &&
+        compose_label(en->assignment->spec, KEPT_NEVER_LABEL) != NULL)
+        return;
     for (; *at != NULL; at = &(*at)->next)
         count++;
     if (count == COPIES_MAX)

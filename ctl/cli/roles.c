@@ -67,7 +67,7 @@ static const struct change {
     { ",volume prune,", METHOD(VOLUME_PRUNE), BEFORE },
     { ",image prune,", METHOD(IMAGE_PRUNE), BEFORE },
     { ",backup configure,", METHOD(BACKUP_CONFIGURE), BEFORE },
-    { ",backup run,backup check,backup accept,", METHOD(BACKUP_RUN), BEFORE },
+    { ",backup run,backup check,backup drill,backup accept,", METHOD(BACKUP_RUN), BEFORE },
     { ",backup restore,", METHOD(BACKUP_RESTORE), BEFORE },
     { ",backup rm,", METHOD(BACKUP_REMOVE), BEFORE },
     { ",dns configure,", METHOD(DNS_CONFIGURE), BEFORE },

@@ -167,7 +167,8 @@ int backup_check_spec(Skep__ServiceSpec *spec, struct err *e)
         spec->backup = NULL;
         return 0;
     }
-    if (strlen(b->before) > COMMAND_BYTES_MAX || strlen(b->dump) > COMMAND_BYTES_MAX)
+    if (strlen(b->before) > COMMAND_BYTES_MAX || strlen(b->dump) > COMMAND_BYTES_MAX ||
+        strlen(b->check) > COMMAND_BYTES_MAX)
         return err_set(e, ERR_INVALID,
                        "backup: a command has at most %d bytes; put a longer one into a script",
                        COMMAND_BYTES_MAX);
@@ -178,6 +179,9 @@ int backup_check_spec(Skep__ServiceSpec *spec, struct err *e)
                        VOLUMES_MAX);
     int rc = check_schedule(b->schedule, e);
 
+    if (b->drill[0] != '\0')
+        return err_set(e, ERR_UNSUPPORTED,
+                       "backup: drills have no schedule; run 'ctl backup drill'");
     for (size_t i = 0; rc == 0 && i < b->n_volumes; i++) {
         const char *equals = strrchr(b->volumes[i], '=');
 

@@ -5,6 +5,7 @@
 #include "common/model/bind_rules.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
+#include "common/text_match.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
@@ -19,6 +20,17 @@ const Skep__BackupRun *restore_under_way(const struct store *s)
             return run;
     }
     return NULL;
+}
+
+bool drill_owns(const struct store *s, const char *name)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
+        if (run->drill != NULL && text_begins(name, arena_printf(&a, DRILL_STACK "_", run->id)))
+            return true;
+    }
+    return false;
 }
 
 bool restore_holds_volume(const struct store *s, const char *name)

@@ -5,6 +5,10 @@
 #include "common/arena.h"
 #include "managerd/store/store.h"
 
+#define DRILL_STACK "drill-%.12s" /* takes the run's id, so no project has that name */
+
+/* Tells whether a service, volume, network, secret or config is named after a stored drill. */
+bool drill_owns(const struct store *s, const char *name);
 /* Returns the restore or recovery that has not ended, or NULL. */
 const Skep__BackupRun *restore_under_way(const struct store *s);
 /* Tells whether a restore replaces a volume of this name. Its record may then lag behind the disk,

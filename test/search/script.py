@@ -12,7 +12,7 @@ ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
     r'return-with-data|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
-    r'pause|rollback|prune|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
+    r'pause|rollback|prune|drill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
 
 
@@ -104,7 +104,7 @@ class Drawing:
                    (1 if 'migrations' in self.app else 0, 'migrate add')]
         return deploys * self.app['seamless'] + [
             (3, 'up'), (3, self.one_of('scale', 2, 3)), (3, 'backup'), (2, 'prune'), (2, 'rebalance'),
-            (2, 'drain other'), (2, 'reboot other')]
+            (2, 'drain other'), (2, 'reboot other'), (2, 'drill')]
 
     def work(self):
         """Returns the actions on the project beside which something else may happen."""
@@ -123,7 +123,7 @@ class Drawing:
                 (3, self.one_of('older', 1, 3, '1 --build', '3 --build')),
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'),
-                (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'fetch'),
+                (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'drill'), (3, 'fetch'),
                 (4 * ('migrations' in self.app), 'return-with-data'),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 

@@ -323,6 +323,19 @@ class Steps:
                 self.must('volume', 'rm', '--yes', volume['Name'])
         self.scene.is_safe = True
 
+    def do_drill(self):
+        """Each application's check looks for entries. A deep health check cannot pass without the outside."""
+        if self.deployed.check == 'deep' or not self.wait(30, self.visitors.acknowledged):
+            return
+        self.do_backup()
+        result = self.ctl('backup', 'drill', self.name)
+        if result.status != 0 or 'Left out' in result.text or 'Run the check' not in result.text:
+            self.fail('data', f'the drill has not passed with all services and their check: {result.last_line}')
+        for kind in ('service', 'volume', 'network', 'secret', 'config'):
+            if any(row['Name'].startswith('drill-') for row in self.laptop.ask(kind, 'ls')):
+                self.fail('promises', f'the drill has left a {kind} behind')
+        self.scene.is_safe = True
+
     # ---- data ----
 
     def close(self, *options):

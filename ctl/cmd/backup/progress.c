@@ -30,7 +30,7 @@ const char *backup_type_name(const Skep__BackupItem *item)
 
 const char *backup_run_name(const Skep__BackupRun *run)
 {
-    static const char *const names[] = { "backup", "check", "restore", "recovery" };
+    static const char *const names[] = { "backup", "check", "restore", "recovery", "drill" };
 
     return NAME_IN(names, run->type);
 }
@@ -54,7 +54,9 @@ static const char *object_text(const struct follower *f, struct arena *a,
     }
     if (step->action == ACTION(COMPLETE))
         return "the snapshots";
-    if (item == NULL || step->action == ACTION(CHECK))
+    if (item != NULL && step->action >= ACTION(AWAIT))
+        return item->name;
+    if (item == NULL || step->action == ACTION(CHECK) || step->action == ACTION(PREPARE))
         return "the repository";
     if (item->type == SKEP__BACKUP_ITEM__TYPE__STATE)
         return "the cluster's state";
@@ -77,6 +79,9 @@ static const char *step_text(const struct follower *f, struct arena *a,
         [ACTION(ACTIVATE)] = "Activate",
         [ACTION(START)] = "Start",
         [ACTION(DISCARD)] = "Remove the temporary files of",
+        [ACTION(AWAIT)] = "Start the copy of",
+        [ACTION(TEST)] = "Run the check of",
+        [ACTION(REMOVE)] = "Remove the copy of",
     };
     const Skep__Node *node = objects_node(&f->nodes, step->node_id);
     const char *text =
@@ -102,7 +107,7 @@ static const char *outcome_text(struct arena *a, const Skep__BackupStep *step)
                             size_text(a, step->added_bytes));
     if (step->action == ACTION(ACTIVATE) && step->aside[0] != '\0')
         return arena_printf(a, "done; the former data is set aside as %s", step->aside);
-    return "done";
+    return step->action == ACTION(AWAIT) && step->error[0] != '\0' ? step->error : "done";
 }
 
 static void print_notes(struct follower *f, struct arena *a, const Skep__BackupRun *run)
@@ -167,6 +172,9 @@ static int conclude(struct ctl *c, const Skep__BackupRun *run)
             error = run->steps[i]->error;
     }
     print_gaps(c, run);
+    if (run->drill != NULL && run->drill->outcome == SKEP__BACKUP_DRILL__OUTCOME__UNTRIED)
+        return ctl_fail(c, "the drill says nothing about the backup: %s",
+                        terminal_line(&c->arena, run->error));
     /* A cancel that has taken effect is the run's error. A restore may be completed despite one. */
     if (error != NULL)
         return ctl_fail(c, "the %s %s failed: %s", name, id, terminal_line(&c->arena, error));

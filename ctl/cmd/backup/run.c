@@ -1,4 +1,4 @@
-/* Implements `backup run`, `check` and `restore`, which have the leader begin a run. */
+/* Implements `backup run`, `check`, `drill` and `restore`, which have the leader begin a run. */
 #include <string.h>
 #include <unistd.h>
 
@@ -119,6 +119,24 @@ int backup_read_at(struct ctl *c, Skep__BackupRestoreRequest *body, struct err *
     return 0;
 }
 
+static int backup_drill(struct ctl *c)
+{
+    Skep__BackupRestoreRequest choice = SKEP__BACKUP_RESTORE_REQUEST__INIT;
+    Skep__BackupRunRequest body = SKEP__BACKUP_RUN_REQUEST__INIT;
+    struct err e = { 0 };
+
+    if (!backup_begin(c))
+        return CMD_EXIT_FAILED;
+    if (read_at(c, &choice, &e) < 0 ||
+        cluster_need_level(ctl_context(c), LEVEL_8, "a drill", &e) < 0)
+        return ctl_error(c, -(int)e.code, &e);
+    body.type = SKEP__BACKUP_RUN__TYPE__DRILL;
+    body.at = choice.at;
+    body.run_id = choice.run_id;
+    LIST_ADD(&c->arena, body.n_names, body.names, backup_name(c, flags_arg(c->flags, 0)));
+    return start_run(c, METHOD(BACKUP_RUN), &body.base);
+}
+
 static int read_hosts(struct ctl *c, Skep__BackupRestoreRequest *body, struct err *e)
 {
     for (size_t i = 0; i < flags_list_count(c->flags, "map"); i++) {
@@ -201,7 +219,7 @@ const struct cmd command_backup_run = {
     .name = "backup run", .run = backup_run, ARGS(0, CMD_ARGS_ANY, "[VOLUME|STACK...]"), .complete = "stack",
     .summary = "Back up everything now, or the named volumes and stacks",
     .details = RUN_WAITS,
-    OPTIONS(BOOL("cancel", 0, "Cancel the backup, check or restore that is under way; of several, name one by its ID"),
+    OPTIONS(BOOL("cancel", 0, "Cancel the backup, check, drill or restore that is under way; of several, name one by its ID"),
             FLAG_RUN_DETACH),
 };
 
@@ -210,6 +228,15 @@ const struct cmd command_backup_check = {
     .summary = "Check the repository, and restore a sample to compare it",
     .details = "A check also runs by itself every week. " RUN_WAITS,
     OPTIONS(FLAG_RUN_DETACH),
+};
+
+const struct cmd command_backup_drill = {
+    .name = "backup drill", .run = backup_drill, ARGS(1, 1, "PROJECT"), .complete = "stack",
+    .summary = "Show that a project or stack starts on its backup",
+    .details = "An isolated copy starts on the backup, must become healthy and pass its checks, and is removed. The command "
+               "waits, also through a change of leader, and exits with 1 unless the drill has passed. Ctrl-C leaves it going.",
+    OPTIONS(STR("at", 0, "date|id", NULL, "Use the newest backup up to this date or time, or the one with this ID", NULL),
+            FLAG_RUN_DETACH),
 };
 
 const struct cmd command_backup_restore = {

@@ -21,7 +21,7 @@ static void forget_old_runs(const struct backup_pass *p)
         EACH_OBJECT (Skep__BackupRun, other, s, SKEP__KIND__KIND_BACKUP_RUN)
             newer += other->type == run->type && other->meta->version > run->meta->version;
         if (backup_run_state(run) != RUN_UNDER_WAY && newer >= BACKUP_RUNS_KEPT &&
-            !restore_decides_start(s, run))
+            !restore_decides_start(s, run) && !drill_has_remains(s, run))
             store_tx_remove(p->tx, SKEP__KIND__KIND_BACKUP_RUN, run->id, run->meta->version);
     }
 }
@@ -31,6 +31,8 @@ static void advance_run(struct backup_pass *p, const Skep__BackupRun *stored)
     p->run = (Skep__BackupRun *)message_clone_arena(p->arena, &stored->base);
     if (stored->type == RUN(BACKUP) || stored->type == RUN(CHECK)) {
         backup_advance(p);
+    } else if (stored->drill != NULL) {
+        drill_advance(p);
     } else {
         backup_take_results(p);
         restore_advance(p->env, p->arena, p->run, p->tx);
@@ -45,16 +47,28 @@ static uint64_t look(struct backup_pass *p)
 {
     const struct store *s = p->env->store;
     int64_t wait_ms = LOOK_MS;
+    bool drills = false;
 
     backup_records_load(p);
     /* One run changes per transaction, because two may want to change the same volume. */
     EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
-        if (backup_run_state(run) == RUN_UNDER_WAY && store_tx_action_count(p->tx) == 0)
+        if (backup_run_state(run) == RUN_UNDER_WAY && run->drill == NULL &&
+            store_tx_action_count(p->tx) == 0)
             advance_run(p, run);
+    }
+    /* A drill comes last, and keeps no other run from starting. */
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
+        struct backup_pass own = *p;
+
+        if (run->drill == NULL || (run->ended_at != 0 && !drill_has_remains(s, run)))
+            continue;
+        drills = true;
+        if (store_tx_action_count(p->tx) == 0)
+            advance_run(&own, run);
     }
     forget_old_runs(p);
     if (p->repository == NULL)
-        return p->run != NULL ? LOOK_MS : CORE_NEVER;
+        return p->run != NULL || drills ? LOOK_MS : CORE_NEVER;
     if (p->run == NULL) {
         wait_ms = (backup_start_due(p) - p->env->wall_ns) / TEXT_NS_PER_MS + 1;
         if (p->run != NULL) {
@@ -64,7 +78,7 @@ static uint64_t look(struct backup_pass *p)
     }
     if (!message_equal(&p->repository->base, &backup_repository(s)->base))
         store_tx_update(p->tx, &p->repository->base, p->repository->meta->version, 0);
-    return (uint64_t)MIN(wait_ms, (int64_t)IDLE_LOOK_MS);
+    return (uint64_t)MIN(wait_ms, (int64_t)(drills ? LOOK_MS : IDLE_LOOK_MS));
 }
 
 static uint64_t core_run(void *core, const struct core_env *env, struct store_tx *tx)

@@ -126,6 +126,19 @@ void backup_repeat_group(struct backup_pass *p, const char *group);
 /* Advances p->run, which is a backup or a check. */
 void backup_advance(struct backup_pass *p);
 
+/* ---- drill.c and drill_copy.c ---- */
+
+#define DRILL_OUTCOME(name) SKEP__BACKUP_DRILL__OUTCOME__##name
+/* Advances p->run. Of one that has ended, it removes what a host has reported since. */
+void drill_advance(struct backup_pass *p);
+bool drill_has_remains(const struct store *s, const Skep__BackupRun *run);
+/* Gives p->run its verdict, unless it has one. */
+void drill_decide(struct backup_pass *p, Skep__BackupDrill__Outcome outcome, const char *error);
+/* Creates the stopped copy and its steps, or else gives the verdict. */
+void drill_plan(struct backup_pass *p, struct restore_range range);
+/* Tells whether the node takes tasks, and has free memory and room for so many bytes. */
+bool drill_has_room(const struct core_env *env, const Skep__Node *node, uint64_t bytes);
+
 /* ---- manifest.c ---- */
 
 /* Returns what the last stored restore, or the one with only_id, has put in the place of the

@@ -152,7 +152,8 @@ static bool is_only_of_runs(const Skep__Volume *v)
 /* A volume is left out only if all of its services say so. */
 static void add_volume(struct finder *f, const Skep__Volume *v)
 {
-    if (v->n_claims == 0 || !(has_data(f, v) || (f->with_lost && is_lost(f, v))))
+    if (v->n_claims == 0 || drill_owns(f->store, volume_name(v)) ||
+        !(has_data(f, v) || (f->with_lost && is_lost(f, v))))
         return;
     struct backup_item it = finder_new_item(f, ITEM(VOLUME), volume_name(v), v->holder->node_id);
     const char *path = volume_path(f, v);

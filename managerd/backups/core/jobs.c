@@ -52,7 +52,8 @@ const char *backup_node_blocker(struct arena *a, const Skep__Node *node)
 static bool has_job(const Skep__BackupRun *run, const Skep__BackupStep *step)
 {
     return backup_run_state(run) == RUN_UNDER_WAY && backup_step_state(step) == STEP_RUNNING &&
-           step->action != ACTION(STOP) && step->action != ACTION(START);
+           step->action != ACTION(STOP) && step->action != ACTION(START) &&
+           step->action != ACTION(AWAIT) && step->action != ACTION(REMOVE);
 }
 
 /* Every leader computes the same id, so an election interrupts no node. */
@@ -264,6 +265,15 @@ static void fill_for_node(struct arena *a, const struct store *s, const Skep__Ba
         (strcmp(v->holder->node_id, job->step->node_id) == 0 ||
          (m != NULL && !mirrors_is_lost(s, m))))
         job->mirror_id = v->mirror_id;
+    const Skep__Service *tested =
+        job->step->action == ACTION(TEST) ? store_service(s, job->step->service_ids[0]) : NULL;
+    const Skep__Task *t = tested != NULL ? backup_running_task(s, tested->id, NULL) : NULL;
+
+    if (t != NULL && t->status->container != NULL && tested->spec->backup != NULL) {
+        LIST_ADD(a, job->n_commands, job->commands, MESSAGE_NEW(a, key_value));
+        job->commands[0]->key = t->status->container->container_id;
+        job->commands[0]->value = tested->spec->backup->check;
+    }
     if (job->step->action != ACTION(UPLOAD))
         return;
     const Skep__BackupRecord *record =

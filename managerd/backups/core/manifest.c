@@ -7,6 +7,7 @@
 #include "managerd/backups/core/hostnames.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/backups/core/revisions.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 
@@ -53,7 +54,8 @@ Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *
     char *found_id = NULL;
 
     EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
-        for (size_t i = 0; run->type >= RUN(RESTORE) && i < run->n_steps; i++) {
+        for (size_t i = 0; run->type >= RUN(RESTORE) && run->drill == NULL && i < run->n_steps;
+             i++) {
             char *id = run->steps[i]->copy_id[0] != '\0' ? run->steps[i]->copy_id : run->id;
 
             if ((last == NULL || run->meta->version > last->meta->version) &&
@@ -123,6 +125,8 @@ static void add_services(struct arena *a, const struct store *s, const Skep__Bac
     EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
         const char *stack = compose_label(service->spec, STACK_LABEL);
 
+        if (drill_owns(s, object_name(&service->base)))
+            continue;
         if (stacks && stack != NULL && volume_name_valid(stack) && m->n_stacks < STACKS_MAX &&
             !text_list_has(m->stacks, m->n_stacks, stack))
             LIST_ADD(a, m->n_stacks, m->stacks, (char *)stack);

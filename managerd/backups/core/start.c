@@ -238,11 +238,28 @@ static int choose_named(const struct backup_pass *p, const char *name, bool *cho
                    name);
 }
 
+/* The snapshot of its first step says which backup the leader shall look for. */
+static int new_drill(struct backup_pass *p, const Skep__BackupRunRequest *request, struct err *e)
+{
+    if (request->n_names != 1)
+        return err_set(e, ERR_INVALID, "a drill takes one project or stack");
+    new_run(p, RUN(DRILL));
+    p->run->drill = MESSAGE_NEW(p->arena, backup_drill);
+    Skep__BackupSnapshot *wish = p->run->steps[0]->snapshot =
+        MESSAGE_NEW(p->arena, backup_snapshot);
+
+    wish->item = MESSAGE_NEW(p->arena, backup_item);
+    wish->item->name = p->run->drill->stack = request->names[0];
+    wish->run_id = request->run_id;
+    wish->taken_at = request->at;
+    return 0;
+}
+
 static int check_may_start(const struct backup_pass *p, const Skep__BackupRunRequest *request,
                            struct err *e)
 {
-    if (request->type != RUN(BACKUP) && request->type != RUN(CHECK))
-        return err_set(e, ERR_INVALID, "type: this call starts only a backup or a check");
+    if (request->type != RUN(BACKUP) && request->type != RUN(CHECK) && request->type != RUN(DRILL))
+        return err_set(e, ERR_INVALID, "type: this call starts only a backup, a check or a drill");
     if (request->n_names > BACKUP_ITEMS_MAX)
         return err_set(e, ERR_INVALID, "name at most %d volumes or stacks", BACKUP_ITEMS_MAX);
     if (p->repository == NULL)
@@ -253,13 +270,12 @@ static int check_may_start(const struct backup_pass *p, const Skep__BackupRunReq
                        "this cluster is a rehearsal, and adds and removes no backups; run the "
                        "command in the real cluster");
     EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
-        if (backup_run_state(run) == RUN_UNDER_WAY)
-            return err_because(
-                e, REASON(IN_USE),
-                err_set(e, ERR_PRECONDITION,
-                        "a backup, check or restore is under way (%.12s); wait for it, or end "
-                        "it with 'ctl backup run --cancel'",
-                        run->id));
+        /* A drill runs beside the others, but not beside another drill. */
+        if (run->ended_at == 0 && (run->drill != NULL) == (request->type == RUN(DRILL)))
+            return err_because(e, REASON(IN_USE), err_set(e, ERR_PRECONDITION,
+                           "a %s is under way (%.12s); wait for it, or end "
+                           "it with 'ctl backup run --cancel'",
+                           run->drill != NULL ? "drill" : "backup, check or restore", run->id));
     }
     return 0;
 }
@@ -276,13 +292,15 @@ int backups_start_run(const struct core_env *env, const Skep__BackupRunRequest *
 
     for (size_t i = 0; i < ARRAY_LEN(chosen); i++)
         chosen[i] = request->n_names == 0;
-    for (size_t i = 0; rc == 0 && i < request->n_names; i++)
+    for (size_t i = 0; rc == 0 && i < request->n_names && request->type != RUN(DRILL); i++)
         rc = choose_named(&p, request->names[i], chosen, e);
+    if (rc == 0 && request->type == RUN(DRILL))
+        rc = new_drill(&p, request, e);
     if (rc < 0)
         return rc;
     if (request->type == RUN(CHECK))
         new_check(&p);
-    else
+    else if (request->type == RUN(BACKUP))
         new_backup(&p, chosen, request);
     backup_store_new_run(&p);
     *ret_id = id_from_str(p.run->id);

@@ -30,6 +30,27 @@ static int read_own(struct operation *op, const Skep__BackupJob *job, bool with_
     return rc != 0 ? rc : catalog_check_owner(*ret, job->manifest->claim, &op->result.error);
 }
 
+/* Lists the snapshots of the one backup that a drill uses. That needs no lock. */
+static int prepare_drill(struct operation *op, const Skep__BackupSnapshot *wish)
+{
+    struct catalog *c = NULL;
+    size_t i = 0;
+    int rc = operation_catalog(op, op->job->manifest->claim, false, &c);
+
+    if (rc != 0 ||
+        (rc = catalog_choose(c, wish->run_id, wish->taken_at, &i, &op->result.error)) < 0)
+        return rc;
+    while (i < c->snapshot_count && strcmp(c->snapshots[i]->item->stack, wish->item->name) != 0)
+        i++;
+    if (i == c->snapshot_count ||
+        strncmp(c->snapshots[i]->run_id, wish->run_id, strlen(wish->run_id)) != 0)
+        return err_set(&op->result.error, ERR_NOT_FOUND, "%.64s has no such backup",
+                       wish->item->name);
+    op->status.snapshots = catalog_backup(c, c->snapshots[i]->run_id)->m.snapshots;
+    op->status.n_snapshots = catalog_backup(c, c->snapshots[i]->run_id)->m.n_snapshots;
+    return 0;
+}
+
 static int prepare(struct operation *op)
 {
     struct catalog *c = NULL;
@@ -214,7 +235,8 @@ int operation_do_job(struct operation *op)
 {
     switch ((int)op->job->step->action) {
     case SKEP__BACKUP_STEP__ACTION__PREPARE:
-        return prepare(op);
+        return op->job->step->snapshot != NULL ? prepare_drill(op, op->job->step->snapshot)
+                                               : prepare(op);
     case SKEP__BACKUP_STEP__ACTION__UPLOAD:
         return operation_upload_state(op);
     case SKEP__BACKUP_STEP__ACTION__COMPLETE:

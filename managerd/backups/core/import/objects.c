@@ -11,6 +11,7 @@
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/dns_call.h"
 #include "managerd/model/dns_names.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/encryption.h"
 #include "managerd/model/floating.h"
 #include "managerd/model/receivers.h"
@@ -478,7 +479,7 @@ void import_objects(struct import *im)
         if (kinds[i].import == NULL || !(kinds[i].of_stacks || import_is_whole(im)))
             continue;
         EACH_OBJECT (ProtobufCMessage, object, im->former, kinds[i].kind) {
-            if (im->rc == 0)
+            if (im->rc == 0 && !drill_owns(im->former, object_name(object)))
                 kinds[i].import(im, object);
         }
     }

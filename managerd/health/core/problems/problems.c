@@ -5,6 +5,7 @@
 
 #include "common/message.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/route_pauses.h"
 
 enum {
@@ -122,6 +123,8 @@ static void make_list(struct scan *s, const Skep__ProblemListResponse *before)
 
     list->open = arena_array(s->arena, s->findings.count + 1, sizeof(Skep__Problem *));
     for (Skep__Problem *p = NULL; (p = map_each(&s->findings, &at)) != NULL;) {
+        if (drill_owns(s->store, p->name)) /* the drill's verdict speaks for its copy */
+            continue;
         if (p->ended_at == 0)
             list->open[list->n_open++] = p;
         else if (s->facts->timeline != NULL)

@@ -6,6 +6,7 @@
 #include "common/hash.h"
 #include "common/model/compose_rules.h"
 #include "common/utf8.h"
+#include "managerd/model/restores.h"
 
 enum { SERVICES_MAX = 8, ELECTION_S = 15, CLUSTER_NEW_S = 10 };
 
@@ -63,7 +64,7 @@ void source_join(struct sources *s, Skep__TimelineEntry *e, int64_t joins_ns)
 
 void source_put(struct sources *s, Skep__TimelineEntry *e)
 {
-    if (!source_is_known(s, e))
+    if (!source_is_known(s, e) && !drill_owns(s->store, e->what->name))
         timeline_put(s->timeline, s->store, e);
 }
 

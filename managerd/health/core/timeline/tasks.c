@@ -7,6 +7,7 @@
 #include "common/model/reason.h"
 #include "common/model/task.h"
 #include "managerd/health/core/timeline/sources.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/fitness.h"
 #include "managerd/store/each.h"
 
@@ -143,7 +144,8 @@ void source_on_task(struct sources *s, const Skep__Task *before, const Skep__Tas
 
     if (node_is_drained(node) && !fitness_has_tasks(s->store, node))
         end_drain(s, node);
-    if (node == NULL || service == NULL || !task_is_wanted(before))
+    if (node == NULL || service == NULL || !task_is_wanted(before) ||
+        drill_owns(s->store, object_name(&service->base)))
         return;
     if (compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL &&
         service->spec->task->container != NULL && service->spec->task->container->tty)
