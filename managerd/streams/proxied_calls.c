@@ -3,6 +3,7 @@
  * manager has the leader invite the node's agent, which then connects here. */
 
 #include <fnmatch.h>
+#include <string.h>
 
 #include "managerd/access/audit_calls.h"
 #include "managerd/access/core/engine.h"

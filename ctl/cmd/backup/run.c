@@ -127,7 +127,7 @@ static int backup_drill(struct ctl *c)
 
     if (!backup_begin(c))
         return CMD_EXIT_FAILED;
-    if (read_at(c, &choice, &e) < 0 ||
+    if (backup_read_at(c, &choice, &e) < 0 ||
         cluster_need_level(ctl_context(c), LEVEL_8, "a drill", &e) < 0)
         return ctl_error(c, -(int)e.code, &e);
     body.type = SKEP__BACKUP_RUN__TYPE__DRILL;

@@ -272,10 +272,12 @@ static int check_may_start(const struct backup_pass *p, const Skep__BackupRunReq
     EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
         /* A drill runs beside the others, but not beside another drill. */
         if (run->ended_at == 0 && (run->drill != NULL) == (request->type == RUN(DRILL)))
-            return err_because(e, REASON(IN_USE), err_set(e, ERR_PRECONDITION,
-                           "a %s is under way (%.12s); wait for it, or end "
-                           "it with 'ctl backup run --cancel'",
-                           run->drill != NULL ? "drill" : "backup, check or restore", run->id));
+            return err_because(e, REASON(IN_USE),
+                               err_set(e, ERR_PRECONDITION,
+                                       "a %s is under way (%.12s); wait for it, or end "
+                                       "it with 'ctl backup run --cancel'",
+                                       run->drill != NULL ? "drill" : "backup, check or restore",
+                                       run->id));
     }
     return 0;
 }
