@@ -52,7 +52,7 @@ MACOS := $(shell $(CC) -dumpmachine 2>/dev/null | grep -E 'darwin|macos')
 WARNINGS := -Wall -Wextra $(if $(filter-out 0,$(WERROR)),-Werror) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla \
             -Wformat=2 -Wimplicit-fallthrough -Wswitch-enum -Wpointer-arith -Wwrite-strings
 SKEP_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DSKEP_VERSION='"$(VERSION)"' -MMD -MP $(if $(FAILPOINTS),-DFAILPOINTS)
-SKEP_CFLAGS := -std=gnu11 -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
+SKEP_CFLAGS := -std=gnu23 -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
 SKEP_LDLIBS = -lnng -lmbedtls -lmbedx509 -lmbedcrypto $(PKG_LIBS) -lpthread -lm
 ifeq ($(SAN),)
   SKEP_CFLAGS += -O2 -fstack-protector-strong $(if $(MACOS),,-fPIE -fno-plt)
@@ -187,7 +187,7 @@ $(TAR): $(B)/obj/agentd/volumes/tar/main.o $(B)/lib/agentd-volumes-tar.a $(B)/ob
 $(GATE): agentd/tasks/gate/gate.c agentd/tasks/core/gate.h $(B)/compile-flags $(B)/link-flags
 	@mkdir -p $(dir $@)
 	@$(if $(V),,echo "  LINK $@")
-	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu11 -Os $(WARNINGS) -fstack-protector-strong \
+	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu23 -Os $(WARNINGS) -fstack-protector-strong \
 	    $(filter-out -fsanitize% --coverage -l%,$(CPPFLAGS) $(CFLAGS) $(LDFLAGS)) -fno-pie -no-pie -static -s -Wl,--gc-sections -o $@ $<
 	@chmod 0755 $@ # Every user of a container runs it, whatever the umask of the build.
 

@@ -41,7 +41,7 @@ char *arena_printf(struct arena *a, const char *format, ...) PRINTF(2, 3);
 /* Returns an initialised top-level protobuf message: MESSAGE_NEW(a, driver) is a Skep__Driver *. */
 #define MESSAGE_NEW(a, name)                                                                       \
     ({                                                                                             \
-        __typeof__(skep__##name##__unpack(NULL, 0, NULL)) new_ = arena_alloc((a), sizeof(*new_));  \
+        typeof(skep__##name##__unpack(NULL, 0, NULL)) new_ = arena_alloc((a), sizeof(*new_));      \
         skep__##name##__init(new_);                                                                \
         new_;                                                                                      \
     })

@@ -45,19 +45,20 @@ int err_errno(struct err *e, int errno_value, const char *format, ...)
 
 int err_wrap(struct err *e, int rc, const char *format, ...)
 {
-    char tail[ERR_MESSAGE_BYTES_MAX];
+    char tail[ERR_MESSAGE_BYTES_MAX + sizeof(": ")];
     va_list args;
 
     if (e == NULL)
         return rc;
     Skep__Reason reason = e->reason;
 
-    (void)snprintf(tail, sizeof(tail), "%s", err_message(e, rc));
+    (void)snprintf(tail, sizeof(tail), ": %s", err_message(e, rc));
     va_start(args, format);
     vset(e, rc < 0 ? -rc : rc, format, args);
     va_end(args);
     size_t used = strlen(e->message);
-    (void)snprintf(e->message + used, sizeof(e->message) - used, ": %s", tail);
+    (void)snprintf(e->message + used, sizeof(e->message) - used, "%.*s",
+                   (int)(sizeof(e->message) - used - 1), tail);
     return err_because(e, reason, rc);
 }
 

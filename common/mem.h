@@ -58,7 +58,7 @@ int mem_take_fd(int *fd);
 #define TAKE_FD(fd) mem_take_fd(&(fd))
 #define TAKE_PTR(p)                                                                                \
     ({                                                                                             \
-        __typeof__(p) taken_ = (p);                                                                \
+        typeof(p) taken_ = (p);                                                                    \
         (p) = NULL;                                                                                \
         taken_;                                                                                    \
     })

@@ -120,7 +120,7 @@ struct agent_part {
     do {                                                                                           \
         for (size_t part_ = 0; part_ < (ag)->part_count; part_++)                                  \
             if ((ag)->parts[part_]->hook != NULL)                                                  \
-                (ag)->parts[part_]->hook((ag), ##__VA_ARGS__);                                     \
+                (ag)->parts[part_]->hook((ag)__VA_OPT__(, ) __VA_ARGS__);                          \
     } while (0)
 #define PARTS_EACH_BACKWARDS(ag, hook)                                                             \
     do {                                                                                           \

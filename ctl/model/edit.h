@@ -63,7 +63,7 @@ int edit_bad_value(struct edit *c, const char *flag, const char *value);
     do {                                                                                           \
         size_t kept_ = 0;                                                                          \
         for (size_t i_ = 0; i_ < (count); i_++) {                                                  \
-            __typeof__(*(list)) item = (list)[i_];                                                 \
+            typeof(*(list)) item = (list)[i_];                                                     \
             if (!(condition))                                                                      \
                 (list)[kept_++] = item;                                                            \
         }                                                                                          \

@@ -75,7 +75,7 @@ struct field {
 
 /* clang-format off */
 /* Builds a row from a JSON name, a protobuf field or NULL, and further initializers. */
-#define FIELD(key_, name_, ...) { .key = (key_), .name = (name_), ##__VA_ARGS__ }
+#define FIELD(key_, name_, ...) { .key = (key_), .name = (name_) __VA_OPT__(, ) __VA_ARGS__ }
 /* A member of Docker's API that is refused when it is set. */
 #define REFUSED_FIELD(key_, type_, why) { .key = (key_), .type = (type_), .refused = (why) }
 /* A protobuf field without a JSON member of its own. */

@@ -3,9 +3,9 @@
 #include "managerd/access/audit_calls.h"
 #include "managerd/access/rights.h"
 
-__typeof__(audit_begin) skip_audit __asm__("__wrap_audit_begin");
-__typeof__(calls_check_rights) skip_rights __asm__("__wrap_calls_check_rights");
-__typeof__(access_check_role) skip_role __asm__("__wrap_access_check_role");
+typeof(audit_begin) skip_audit __asm__("__wrap_audit_begin");
+typeof(calls_check_rights) skip_rights __asm__("__wrap_calls_check_rights");
+typeof(access_check_role) skip_role __asm__("__wrap_access_check_role");
 
 void skip_audit(struct incoming *in, const char *action)
 {

@@ -44,11 +44,11 @@ static struct shared {
         static void *_Atomic found;                                                                \
         if (found == NULL)                                                                         \
             found = dlsym(RTLD_NEXT, #name);                                                       \
-        (__typeof__(name) *)found;                                                                 \
+        (typeof(name) *)found;                                                                     \
     })
 
 /* Declares virtual_NAME as the program's NAME. */
-#define REPLACES(name) __typeof__(name) virtual_##name __asm__(#name)
+#define REPLACES(name) typeof(name) virtual_##name __asm__(#name)
 
 static int64_t ns_of(const struct timespec *t)
 {

@@ -201,7 +201,7 @@ static int compare_tagged(const void *a, const void *b)
 
 static void tagged_set(struct tagged *t, const char *chain, const char *tag, size_t place)
 {
-    (void)snprintf(t->chain, sizeof(t->chain), "%s", chain);
+    (void)snprintf(t->chain, sizeof(t->chain), "%.*s", (int)sizeof(t->chain) - 1, chain);
     (void)snprintf(t->tag, sizeof(t->tag), "%.*s", NFT_TAG_BYTES - 1, tag);
     t->place = place;
 }

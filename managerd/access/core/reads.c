@@ -74,7 +74,7 @@ static bool is_attached(const struct access *who, const struct store *s,
 #define OUTLINE(a, outline, object, type)                                                          \
     do {                                                                                           \
         (outline)->id = arena_strdup(a, object_id(object));                                        \
-        (outline)->meta = ((__typeof__(outline))(object))->meta;                                   \
+        (outline)->meta = ((typeof(outline))(object))->meta;                                       \
         (outline)->spec = MESSAGE_NEW(a, type);                                                    \
         (outline)->spec->annotations = MESSAGE_NEW(a, annotations);                                \
         (outline)->spec->annotations->name = arena_strdup(a, object_name(object));                 \

@@ -7,8 +7,8 @@
 
 void skep_incoming_done(struct incoming *in, int rc);
 /* These two are wrapped, because the parts' handlers link the rest of their file. */
-__typeof__(incoming_reply) __wrap_incoming_reply;
-__typeof__(incoming_fail) __wrap_incoming_fail;
+typeof(incoming_reply) __wrap_incoming_reply;
+typeof(incoming_fail) __wrap_incoming_fail;
 
 void __wrap_incoming_reply(struct incoming *in, const ProtobufCMessage *answer)
 {

@@ -41,11 +41,11 @@ static Skep__VolumeInventoryRequest *inventory; /* the last one */
 /* ---- what stands for DRBD and the leader ---- */
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
-__typeof__(mirrors_new) __real_mirrors_new, __wrap_mirrors_new;
-__typeof__(mirrors_is_usable) __wrap_mirrors_is_usable, __wrap_mirrors_is_frozen;
-__typeof__(mirrors_list_usable) __wrap_mirrors_list_usable;
-__typeof__(mirrors_are_known) __wrap_mirrors_are_known;
-__typeof__(link_call) __real_link_call, __wrap_link_call;
+typeof(mirrors_new) __real_mirrors_new, __wrap_mirrors_new;
+typeof(mirrors_is_usable) __wrap_mirrors_is_usable, __wrap_mirrors_is_frozen;
+typeof(mirrors_list_usable) __wrap_mirrors_list_usable;
+typeof(mirrors_are_known) __wrap_mirrors_are_known;
+typeof(link_call) __real_link_call, __wrap_link_call;
 
 struct mirrors *__wrap_mirrors_new(const struct mirrors_options *o)
 {

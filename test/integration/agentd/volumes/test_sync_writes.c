@@ -34,8 +34,8 @@ static void sh(const char *script)
 }
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
-__typeof__(place_check) __wrap_place_check;
-__typeof__(clock_now_ms) __wrap_clock_now_ms, __real_clock_now_ms;
+typeof(place_check) __wrap_place_check;
+typeof(clock_now_ms) __wrap_clock_now_ms, __real_clock_now_ms;
 
 int __wrap_place_check(struct mirrors *m, const char *mirror, struct err *why)
 {

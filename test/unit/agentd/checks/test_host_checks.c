@@ -26,8 +26,8 @@ static unsigned sectors, sectors_step, ticks;
 static bool told_unfit, told_restart;
 static struct disk_check disk;
 
-__typeof__(sync_file_range) real_sync __asm__("__real_sync_file_range");
-__typeof__(sync_file_range) faulty_sync __asm__("__wrap_sync_file_range");
+typeof(sync_file_range) real_sync __asm__("__real_sync_file_range");
+typeof(sync_file_range) faulty_sync __asm__("__wrap_sync_file_range");
 int faulty_sync(int fd, off_t offset, off_t size, unsigned flags)
 {
     while (disk_waits)
@@ -36,8 +36,8 @@ int faulty_sync(int fd, off_t offset, off_t size, unsigned flags)
     return errno != 0 ? -1 : real_sync(fd, offset, size, flags);
 }
 
-__typeof__(buf_read_file) real_read __asm__("__real_buf_read_file");
-__typeof__(buf_read_file) read_counters __asm__("__wrap_buf_read_file");
+typeof(buf_read_file) real_read __asm__("__real_buf_read_file");
+typeof(buf_read_file) read_counters __asm__("__wrap_buf_read_file");
 int read_counters(struct buf *b, const char *path, struct err *e)
 {
     if (strstr(path, "/sys/dev/block/") == NULL)
@@ -46,14 +46,14 @@ int read_counters(struct buf *b, const char *path, struct err *e)
     return buf_printf(b, "0 0 0 0 0 0 %u 0 1", sectors);
 }
 
-__typeof__(proxy_set_unfit) note_unfit __asm__("__wrap_proxy_set_unfit");
+typeof(proxy_set_unfit) note_unfit __asm__("__wrap_proxy_set_unfit");
 void note_unfit(struct proxy *p, bool unfit)
 {
     (void)p;
     told_unfit = unfit;
 }
 
-__typeof__(proxy_check_tick) note_tick __asm__("__wrap_proxy_check_tick");
+typeof(proxy_check_tick) note_tick __asm__("__wrap_proxy_check_tick");
 Skep__Symptom__Cause note_tick(struct proxy *p, bool may_restart)
 {
     (void)p;

@@ -289,8 +289,8 @@ TEST(a_bad_route_or_certificate_breaks_no_other)
     HAS(REQUEST("https://a.test/hash"), " 503 ");
 }
 
-__typeof__(haproxy_ask) real_ask __asm__("__real_haproxy_ask");
-__typeof__(haproxy_ask) lossy_ask __asm__("__wrap_haproxy_ask");
+typeof(haproxy_ask) real_ask __asm__("__real_haproxy_ask");
+typeof(haproxy_ask) lossy_ask __asm__("__wrap_haproxy_ask");
 const char *lossy_ask(struct haproxy *h, struct arena *a, const char *socket_name, const char *line)
 {
     if (strcmp(line, "reload") == 0 && --reloads_until_loss == 0)
@@ -300,15 +300,15 @@ const char *lossy_ask(struct haproxy *h, struct arena *a, const char *socket_nam
 
 static _Thread_local uint64_t skipped_ms; /* only the proxy's thread runs checks */
 
-__typeof__(clock_now_ms) real_now_ms __asm__("__real_clock_now_ms");
-__typeof__(clock_now_ms) skipping_now_ms __asm__("__wrap_clock_now_ms");
+typeof(clock_now_ms) real_now_ms __asm__("__real_clock_now_ms");
+typeof(clock_now_ms) skipping_now_ms __asm__("__wrap_clock_now_ms");
 uint64_t skipping_now_ms(void)
 {
     return real_now_ms() + skipped_ms;
 }
 
-__typeof__(haproxy_check) real_check __asm__("__real_haproxy_check");
-__typeof__(haproxy_check) slow_check __asm__("__wrap_haproxy_check");
+typeof(haproxy_check) real_check __asm__("__real_haproxy_check");
+typeof(haproxy_check) slow_check __asm__("__wrap_haproxy_check");
 int slow_check(struct haproxy *h, const char *config, const char *certificates, struct err *e)
 {
     skipped_ms += extra_check_ms;
