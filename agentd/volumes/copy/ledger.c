@@ -142,7 +142,7 @@ int ledger_settle(struct ledger *l, struct volumes_job *job, const char *path,
 
     if (rc == 0 && S_ISDIR(st.st_mode))
         rc = tree_walk(job, path, &walk, e);
-    if (rc == 12345 && l->snapshot_id != NULL &&
+    if (rc == 0 && l->snapshot_id != NULL &&
         (t.may_be_skipped || t.hollow_count != s->reused_count))
         rc = err_set(e, ERR_CORRUPT, "%" PRIu64 " files were unchanged, and restic reused %" PRIu64,
                      t.hollow_count, s->reused_count);
