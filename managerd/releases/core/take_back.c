@@ -50,6 +50,29 @@ static bool is_running(const struct release_look *l, const Skep__Service *servic
     return t != NULL;
 }
 
+/* The release may have replaced canaries or a failed update, which a rollback would spread to all
+ * replicas. Returns the version before those, unless they may have written data, or else NULL. */
+static const Skep__ServiceSpec *version_instead(const struct release_look *l,
+                                                const Skep__Service *now,
+                                                const Skep__ServiceSpec *then)
+{
+    const struct store *s = l->env->store;
+    const Skep__Revision *r = release_completed_by(s, now, l->release->since_version);
+    bool proven = release_has_completed(s, now, then);
+
+    /* Many unfinished updates push that version out of the history, but it stays the previous spec.
+     */
+    if (r == NULL && now->previous_spec_version <= l->release->since_version) {
+        r = store_revision(s, now->id, now->previous_spec_version);
+        proven = r == NULL || way_back_same_version(then, r->spec);
+    }
+    if (r == NULL || r->spec->mode_case != then->mode_case || proven ||
+        revisions_same_unforced(now->spec, then) || !release_can_run(s, r->spec) ||
+        way_back_data_path(then) != NULL || way_back_written_path(s, now, r->spec, 0) != NULL)
+        return NULL;
+    return r->spec;
+}
+
 static const char *obstacle_of(const struct release_look *l, const struct release_member *m)
 {
     if (!m->changed || m->runs_once)
@@ -61,6 +84,11 @@ static const char *obstacle_of(const struct release_look *l, const struct releas
         return arena_printf(l->arena, "its new version may have written to its data in %s", path);
     if (m->former == NULL && may_be_migration(m->service->spec) && is_running(l, m->service))
         return "it may be a migration that has not ended";
+    const Skep__ServiceSpec *earlier =
+        m->former != NULL ? version_instead(l, m->service, m->former) : NULL;
+
+    if (earlier != NULL && !service_same_ports(earlier, m->former))
+        return "the update before this one had changed its ports, and had not completed";
     return NULL;
 }
 
@@ -132,28 +160,14 @@ static void keep_safeguards(const Skep__ServiceSpec *now, Skep__ServiceSpec *the
         then->rollback = now->rollback;
 }
 
-/* The release may have replaced canaries or a failed update, which a rollback would spread to all
- * replicas. The version before those returns instead, unless they may have written data,
- * or the routes lead to other ports. */
 static void skip_unproven(const struct release_look *l, const Skep__Service *now,
                           Skep__ServiceSpec *then)
 {
-    const struct store *s = l->env->store;
-    const Skep__Revision *r = release_completed_by(s, now, l->release->since_version);
-    bool proven = release_has_completed(s, now, then);
+    const Skep__ServiceSpec *earlier = version_instead(l, now, then);
 
-    /* Many unfinished updates push that version out of the history, but it stays the previous spec.
-     */
-    if (r == NULL && now->previous_spec_version <= l->release->since_version) {
-        r = store_revision(s, now->id, now->previous_spec_version);
-        proven = r == NULL || way_back_same_version(then, r->spec);
-    }
-    if (r == NULL || r->spec->mode_case != then->mode_case || proven ||
-        revisions_same_unforced(now->spec, then) || !release_can_run(s, r->spec) ||
-        !service_same_routed_ports(then, r->spec) || way_back_data_path(then) != NULL ||
-        way_back_written_path(s, now, r->spec, 0) != NULL)
+    if (earlier == NULL)
         return;
-    then->task = (Skep__TaskSpec *)message_clone_arena(l->arena, &r->spec->task->base);
+    then->task = (Skep__TaskSpec *)message_clone_arena(l->arena, &earlier->task->base);
     release_note(
         l,
         arena_printf(l->arena,

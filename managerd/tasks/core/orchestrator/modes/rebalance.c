@@ -224,7 +224,7 @@ static const char *fixed_because(const struct work *w)
     if (service_spec_address(w->p->service->spec, NULL) != NULL)
         return "its fixed address allows no second task";
     if (!settings_allow_overlap(w->p) && w->p->service->spec->task->container->n_mounts > 0)
-        return "it may not be safe to run a task twice on its data";
+        return "it may not be safe to run a task twice with its mounts";
     if (!settings_allow_overlap(w->p))
         return "it may not be safe to run a task twice; --update-order start-first allows it";
     return NULL;

@@ -547,6 +547,20 @@ TEST(a_take_back_of_a_route_spreads_no_canary)
     has_image("web", "web:1");
 }
 
+static const char *const other_ports[] = { " https.routes[1]=c.test:9000",
+                                           " endpoint.ports[0].target_port=3000" };
+
+TEST_LOOP(a_service_pauses_if_its_canaries_had_other_ports, 0, ARRAY_LEN(other_ports))
+{
+    protect(false);
+    send("web", "web:2", arena_printf(&arena, WEB " update.canary=1%s", other_ports[_i]));
+    visit(10);
+    protect(true);
+    send("web", "reject:3", arena_printf(&arena, WEB "%s", other_ports[_i]));
+    ends_as(RELEASE(FAILED), "web");
+    has_image("web", "reject:3");
+}
+
 #define RETRIED " task.restart.condition=RESTART_ON_FAILURE task.restart.delay=2s"
 
 TEST(a_migration_that_is_retried_for_ever_fails_its_release)
