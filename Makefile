@@ -268,7 +268,7 @@ DEB_HTTPS := openssl ca-certificates haproxy uacme pebble
 DEB_VM := qemu-system-x86 qemu-utils openssh-client systemd kmod e2fsprogs dpkg-dev
 DEB_DEMO = $(DEB_LAB) $(DEB_HTTPS) jq rsync $(if $(LAB_VM),$(DEB_VM))
 DEB_INTEGRATION := $(DEB_HTTPS) iputils-ping dnsmasq-base e2fsprogs nodejs python3 rsync acl attr restic
-DEB_TEST = $(DEB_UNIT) $(DEB_DEMO) $(DEB_INTEGRATION) $(DEB_VM) clang clang-format clang-tidy libclang-rt-dev shellcheck \
+DEB_TEST = $(DEB_UNIT) $(DEB_DEMO) $(DEB_INTEGRATION) $(DEB_VM) clang-22 clang-tidy-22 libclang-rt-22-dev clang-format gcc-12 shellcheck \
            docker-compose docker-registry libfaketime apache2-utils man-db iperf3 systemd-container openssh-server sudo \
            ansible-core python3-apt python3-yaml python3-jsonschema python3-docker chromium chromium-driver python3-selenium fonts-dejavu-core npm \
            golang-go golang-cfssl flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis \

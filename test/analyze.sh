@@ -1,6 +1,7 @@
 #!/bin/bash
 # Runs the linters on what is new since BASE, by default the latest release. Older code gets no lint pass.
-#   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests
+#   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests; and GCC 12 must still
+#           parse the file (deploy/compiler.mk says why)
 #   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
 #   YAML    yamllint on changed files of the playbook
@@ -20,11 +21,14 @@ checks+=',-bugprone-assignment-in-if-condition,-bugprone-branch-clone' # as read
 checks+=',-bugprone-narrowing-conversions'       # char arithmetic, all of it
 checks+=',-bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression' # enums; arrays of pointers
 checks+=',-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling' # wants memcpy_s
-flags=(-x c -std=gnu11 -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"' -w)
+checks+=',-bugprone-multi-level-implicit-pointer-conversion' # wants a cast wherever an array of pointers is allocated or freed
+checks+=',-bugprone-inc-dec-in-conditions'       # && and || fix the order, and the compiler warns where nothing does
+source_flags=(-x c -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"')
+flags=("${source_flags[@]}" -std=gnu23 -w)
 # The steps that the analyzer explores per function. With clang's default of 225000, a large change takes half an hour.
 flags+=(-Xclang -analyzer-config -Xclang "max-nodes=${NODES:-12000}")
 
-for program in clang clang-tidy shellcheck flake8 mypy yamllint; do
+for program in clang-22 clang-tidy-22 gcc-12 shellcheck flake8 mypy yamllint; do
     command -v $program >/dev/null || { echo "$program is missing (make deps)" && exit 1; }
 done
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null; then
@@ -66,22 +70,25 @@ possible() {
          /.rc. is >= 0/ { positive = 1 }
          END { flush() }'
 }
-# analyze_c FILE: prints what clang-tidy finds in the new lines.
+# analyze_c FILE: prints what GCC 12 refuses, or what clang-tidy finds in the new lines.
 analyze_c() {
     local lines key='' old out rc
     lines=$(new_lines "$1")
     [ -n "$lines" ] || return 0
     ! old=$(git show "$base:$1" 2>/dev/null) || [ "$(code <"$1")" != "$(code <<<"$old")" ] || return 0
+    # It takes an unknown word of C23, such as auto or static_assert, for an old-style declaration, and only warns.
+    gcc-12 "${source_flags[@]}" -std=gnu2x -fsyntax-only -Werror=implicit "$1" 2>&1 ||
+        { echo "$1: GCC 12, which compiles the packages for Debian 12, refuses this" && return; }
     case $1 in
     common/err.[ch] | agentd/networks/linux/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
     *) flags+=(-include test/analyze.h) ;;
     esac
     if [ "${CI:-}" != true ]; then
-        key=$clean/$( (echo "$checks ${flags[*]} $lines" && clang "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
+        key=$clean/$( (echo "$checks ${flags[*]} $lines" && clang-22 "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
         [ ! -e "$key" ] || return 0
     fi
     # Huge pages for malloc save page faults, which are slow in virtual machines.
-    out=$(GLIBC_TUNABLES=glibc.malloc.hugetlb=1 clang-tidy --quiet -checks="$checks" \
+    out=$(GLIBC_TUNABLES=glibc.malloc.hugetlb=1 clang-tidy-22 --quiet -checks="$checks" \
         -line-filter="[{\"name\":\"$1\",\"lines\":[$lines]}]" "$1" -- "${flags[@]}" 2>/dev/null)
     rc=$?
     out=$(possible <<<"${out//$PWD\//}")
@@ -140,7 +147,7 @@ done < <(if [ $# -gt 0 ]; then printf '%s\n' "$@"; else
     git diff --name-only --diff-filter=d "$base" && git ls-files -o --exclude-standard
 fi)
 # An array is not exported: every process is given the flags anew.
-printf '%s\n' "${files[@]}" | xargs -r -P "$jobs" -I '{}' bash -c "$(declare -p flags); analyze '{}'" | tee $clean/found
+printf '%s\n' "${files[@]}" | xargs -r -P "$jobs" -I '{}' bash -c "$(declare -p flags source_flags); analyze '{}'" | tee $clean/found
 [ "${PIPESTATUS[1]}" -le 123 ] || echo "FAILED a linter was killed, or could not run" | tee -a $clean/found
 if [ $# -eq 0 ] || [[ $* == *.js* ]]; then
     files+=(ctl/ui/page)

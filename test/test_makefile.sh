@@ -22,7 +22,7 @@ built_with() { make -s "$@" $object && strings $object; }
 built_in_environment() { env "$@" make -s $object && strings $object; }
 
 for built in built_with built_in_environment; do
-    says "$built CC" 'clang version' $built CC=clang
+    says "$built CC" 'clang version' $built CC=clang-22
     says "$built CPPFLAGS" 'two words' $built CPPFLAGS="-DWORD='\"two words\"'"
     says "$built CFLAGS, the hardening stays" 'is hardened' $built CFLAGS=-O1
     says_not "$built CFLAGS, which override Skep's" 'is hardened' $built CFLAGS=-O0 WERROR=1

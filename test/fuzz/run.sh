@@ -39,7 +39,7 @@ if [ "${1-}" = --one ]; then
     fuzz "$2"
     exit
 fi
-make -s -j"$(nproc)" B=$build CC=clang SAN=fuzzer-no-link,address,undefined SAN_OPTIMIZE=$optimize WARNINGS=-w fuzzers || {
+make -s -j"$(nproc)" B=$build CC=clang-22 SAN=fuzzer-no-link,address,undefined SAN_OPTIMIZE=$optimize WARNINGS=-w fuzzers || {
     echo "the fuzz targets do not build"
     echo "0 passed, 1 failed"
     exit 1
