@@ -47,6 +47,7 @@ struct backups {
     struct loop_timer timer;
     struct needs needs;
     uint64_t uploaded_ms; /* 0: no placeholders are kept */
+    uint64_t sweep_due_ms;
 };
 
 static void serve(void *ctx);
@@ -387,12 +388,20 @@ Skep__BackupReport *backups_report(const struct backups *b, struct arena *a)
 
 /* Each upload removes the old placeholders of other items, and this removes the last ones. Because
  * of other_id, the next upload waits for it. */
-static void sweep(struct backups *b, uint64_t keep_s, uint64_t now_ms)
+void backups_sweep(struct backups *b, bool has_repository, uint64_t now_ms)
 {
+    enum { LEDGERS_KEEP_S = 40 * 24 * 3600, SWEEP_EVERY_MS = 60 * 1000 };
     const struct volumes_request q = { VOLUMES_REMOVE_COPY, .copy_id = VOLUMES_PLACEHOLDERS,
                                        .other_id = SCRATCH_ID };
 
-    if (b->threads != NULL || b->uploaded_ms == 0 || now_ms - b->uploaded_ms < keep_s * 1000)
+    if (b->threads != NULL || now_ms < b->sweep_due_ms)
+        return;
+    CLEANUP_FREE char *ledgers = xasprintf("%s/" LEDGERS_FOLDER, b->o.state_dir);
+
+    b->sweep_due_ms = now_ms + SWEEP_EVERY_MS;
+    volumes_expire(ledgers, has_repository ? LEDGERS_KEEP_S : 0);
+    if (b->uploaded_ms == 0 ||
+        (has_repository && (now_ms - b->uploaded_ms) / 1000 < VOLUMES_PLACEHOLDERS_KEEP_S))
         return;
     b->uploaded_ms = 0;
     (void)volumes_start(b->o.volumes, &q);
@@ -407,7 +416,7 @@ static void backups_check_host(struct agent *ag, const Skep__HeartbeatResponse *
 
     if (repository[0] != '\0')
         need_add(&list, restic_check_host, repository, "back up or restore data");
-    sweep(b, repository[0] != '\0' ? VOLUMES_PLACEHOLDERS_KEEP_S : 0, loop_now_ms(b->o.loop));
+    backups_sweep(b, repository[0] != '\0', loop_now_ms(b->o.loop));
     needs_check(&b->needs, b->o.loop, &list, loop_now_ms(b->o.loop));
 }
 

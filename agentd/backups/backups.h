@@ -38,6 +38,8 @@ void backups_set_jobs(struct backups *b, Skep__BackupJob *const *jobs, size_t co
 /* Starts the jobs that wait for the engine or a mirror. Must follow when files_known of the
  * engine's state is set, and when a mirror becomes usable. */
 void backups_wake(struct backups *b);
+/* Removes what was kept for the next backups, once it is old or there is no repository. */
+void backups_sweep(struct backups *b, bool has_repository, uint64_t now_ms);
 /* Returns the statuses of all listed jobs, without a session. */
 Skep__BackupReport *backups_report(const struct backups *b, struct arena *a);
 

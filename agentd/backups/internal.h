@@ -14,6 +14,7 @@
 #define BACKUP_ITEM(type) SKEP__BACKUP_ITEM__TYPE__##type
 /* One upload runs at a time, and removes what an earlier one may have left. */
 #define SCRATCH_ID VOLUMES_TEMPORARY "backup"
+#define LEDGERS_FOLDER "backup-ledgers" /* in the state folder */
 
 struct backup_thread;
 

@@ -131,7 +131,7 @@ static void upload_group(struct backup_job *first, size_t count, const char *scr
 {
     struct volumes_capture q = { .sources = arena_array(&first->arena, count, sizeof(*q.sources)),
                                  .scratch = scratch,
-                                 .ledgers = arena_printf(&first->arena, "%s/backup-ledgers",
+                                 .ledgers = arena_printf(&first->arena, "%s/" LEDGERS_FOLDER,
                                                          first->o->state_dir),
                                  .cancel_fd = backup_cancel_fd(first),
                                  .arena = &first->arena,

@@ -69,7 +69,13 @@ set_dump 'echo again'
 lab start m1 agentd
 dumped_again() { stored dump | grep -x again; }
 eventually 90 "the next agent completes the run" dumped_again
-eventually 30 "no temporary copy is left" no_output lab exec m1 ls "$copies"
+eventually 30 "no temporary copy is left" no_output lab exec m1 ls -I tmp-placeholders "$copies"
+eventually 60 "the next backup" ctl backup run
+check "it keeps placeholders" lab exec m1 sh -c "ls $copies/tmp-placeholders/*/*/large"
+check "it has the unchanged file" cmp <(stored volume /large) <(in_db 'cat /data/large')
+check "and is of one moment" is_of_one_moment
+eventually 30 "the end of backups" ctl backup configure --remove
+eventually 120 "removes the placeholders" no_output lab exec m1 ls "$copies"
 lab kill m1 # its task writes to the folder
 rm -rf "$outside"
 finish

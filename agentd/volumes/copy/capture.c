@@ -25,7 +25,7 @@
 #include "common/model/bind_rules.h"
 #include "common/text.h"
 
-enum { QUIET_MS_DEFAULT = 60 * 1000, IN_PLACE_PAUSE_MS = 60 * 1000, LEDGER_KEEP_S = 40 * 86400 };
+enum { QUIET_MS_DEFAULT = 60 * 1000, IN_PLACE_PAUSE_MS = 60 * 1000 };
 
 /* ---- the sources ---- */
 
@@ -79,7 +79,8 @@ static int scan_entry(void *ctx, const struct tree_entry *f, struct err *e)
 
     if (S_ISREG(f->st->st_mode)) {
         struct ledger_file *known = ledger_file(s->ledger, f->path_hash);
-        const bool lasts = s->lasts && f->st->st_dev == s->device;
+        /* After the clock was set back, a time in whole seconds could well come again. */
+        const bool lasts = s->lasts && f->st->st_dev == s->device && f->st->st_ctim.tv_nsec != 0;
 
         if (known != NULL) {
             known->scanned = true;
@@ -236,8 +237,20 @@ static char *copy_path(const struct capture *c, size_t i)
 
 static char *kept_path(const struct capture *c, size_t i)
 {
-    return arena_printf(c->q->arena, "%s/%016" PRIx64 "-%.8s", c->kept,
+    return arena_printf(c->q->arena, "%s/%016" PRIx64 "/%.8s", c->kept,
                         hash_str(c->sources[i]->key, 0), c->ledgers[i].snapshot_id);
+}
+
+/* Replaces the source's former placeholders. They must not take the inodes that tasks need. */
+static void keep_placeholders(const struct capture *c, size_t i)
+{
+    CLEANUP_FREE char *folder = parent_of(kept_path(c, i));
+    struct statvfs fs;
+
+    volumes_expire(folder, 0);
+    if (c->ledgers[i].files.count < STAMPS_MAX && statvfs(c->kept, &fs) == 0 &&
+        fs.f_favail >= fs.f_files / 2 && folder_make(folder, 0700, NULL) == 0)
+        (void)rename(copy_path(c, i), kept_path(c, i));
 }
 
 static int read_one_copy(struct capture *c, size_t i, bool draft, struct err *e)
@@ -271,14 +284,13 @@ static int read_copy(struct capture *c, const struct scan *scan, struct err *e)
 {
     const char *scratch = c->q->scratch;
     struct disk_room room;
-    struct statvfs fs;
     int rc = 0;
 
-    if (scratch == NULL || folder_make(scratch, 0700, e) < 0 ||
+    if (scratch == NULL || folder_make(scratch, 0700, e) < 0 || folder_make(c->kept, 0700, e) < 0 ||
         disk_room_of(scratch, &room, e) < 0 ||
         room.usable_bytes + scan->stored_bytes < scan->size_bytes)
         return -ERR_NO_SPACE;
-    c->mirror = mirror_new(&c->job, scratch, e);
+    c->mirror = mirror_new(&c->job, scratch, c->kept, e);
     if (c->mirror == NULL)
         return -e->code;
     for (size_t i = 0; rc == 0 && i < c->count; i++)
@@ -290,12 +302,8 @@ static int read_copy(struct capture *c, const struct scan *scan, struct err *e)
     /* Only now, because sources may share a file. */
     for (size_t i = 0; rc == 0 && i < c->count; i++)
         rc = ledger_settle(&c->ledgers[i], &c->job, copy_path(c, i), c->sources[i], e);
-    /* Placeholders must not take the inodes that tasks need. */
-    if (rc == 0 && statvfs(scratch, &fs) == 0 && fs.f_favail >= fs.f_files / 2 &&
-        folder_make(c->kept, 0700, NULL) == 0) {
-        for (size_t i = 0; i < c->count && c->ledgers[i].files.count < STAMPS_MAX; i++)
-            (void)rename(copy_path(c, i), kept_path(c, i));
-    }
+    for (size_t i = 0; rc == 0 && i < c->count; i++)
+        keep_placeholders(c, i);
     mirror_free(TAKE_PTR(c->mirror));
     return rc;
 }
@@ -354,8 +362,7 @@ static int read_with_ledgers(struct capture *c, struct err *e)
             ledger_save(&c->ledgers[i], c->q->ledgers, c->sources[i]);
         ledger_clear(&c->ledgers[i]);
     }
-    mirror_expire(c->kept, VOLUMES_PLACEHOLDERS_KEEP_S);
-    mirror_expire(c->q->ledgers, LEDGER_KEEP_S);
+    volumes_expire(c->kept, VOLUMES_PLACEHOLDERS_KEEP_S);
     return rc;
 }
 

@@ -346,12 +346,12 @@ bool capture_is_written_by(const struct capture *c, const json_t *container);
 
 struct mirror;
 struct ledger;
-struct mirror *mirror_new(struct volumes_job *job, const char *folder, struct err *e);
+/* A source may contain `folder` and `kept`, which are left out. */
+struct mirror *mirror_new(struct volumes_job *job, const char *folder, const char *kept,
+                          struct err *e);
 /* Makes `name` in the folder equal to the source. Fails when the disk is down to its reserve. */
 int mirror_update(struct mirror *m, int source_fd, const char *name, struct ledger *l,
                   struct err *e) MUST_CHECK;
-/* Removes the entries of a folder that have not changed for that long. */
-void mirror_expire(const char *folder, int64_t age_s);
 /* Also removes the folder. */
 void mirror_free(struct mirror *m);
 

@@ -8,11 +8,14 @@
 #include <unistd.h>
 
 #include "agentd/volumes/copy/stamps.h"
+#include "common/buf.h"
 #include "common/fd.h"
 #include "common/hash.h"
+#include "common/random.h"
 
 #define CAPABILITIES "security.capability"
 enum { ID_DIGITS = 8 }; /* restic 0.14 names a new snapshot by no more */
+enum { BOOT_ID_BYTES_MAX = 64 };
 
 static bool is_any(const void *value, const void *key)
 {
@@ -49,12 +52,23 @@ static FILE *open_file(const char *folder, const struct volumes_source *s, const
     return fopen(path, mode);
 }
 
-/* A row has a path's hash, stamp and look. The last has of_copy and a checksum that begins with the
- * snapshot's id, and so reveals both a failed write and another parent. */
+/* A power cut can leave a file with new content and its former stamp, so no ledger outlasts a boot.
+ */
+static uint64_t begin_sum(const char *snapshot_id)
+{
+    CLEANUP_BUF struct buf boot = BUF_INIT(BOOT_ID_BYTES_MAX);
+
+    if (buf_read_file(&boot, "/proc/sys/kernel/random/boot_id", NULL) < 0)
+        return random_u64();
+    return hash_bytes(snapshot_id, strnlen(snapshot_id, ID_DIGITS), hash_str(buf_str(&boot), 0));
+}
+
+/* A row has a path's hash, stamp and look. The last has of_copy and a checksum, which reveals a
+ * failed write, another parent and another boot. */
 void ledger_load(struct ledger *l, const char *folder, const struct volumes_source *s)
 {
     CLEANUP_FILE FILE *file = open_file(folder, s, "re");
-    uint64_t row[3] = { 0 }, sum = hash_bytes(s->parent_id, strnlen(s->parent_id, ID_DIGITS), 0);
+    uint64_t row[3] = { 0 }, sum = begin_sum(s->parent_id);
     struct ledger_file *f;
 
     if (file == NULL)
@@ -73,7 +87,7 @@ void ledger_load(struct ledger *l, const char *folder, const struct volumes_sour
 void ledger_save(const struct ledger *l, const char *folder, const struct volumes_source *s)
 {
     CLEANUP_FILE FILE *file = open_file(folder, s, "we");
-    uint64_t sum = hash_bytes(s->snapshot_id, strnlen(s->snapshot_id, ID_DIGITS), 0);
+    uint64_t sum = begin_sum(s->snapshot_id);
     size_t at = 0;
 
     if (file == NULL || l->files.count >= STAMPS_MAX)
@@ -130,7 +144,8 @@ static int settle_file(void *ctx, const struct tree_entry *f, struct err *e)
 }
 
 /* The reader counts a file as reused if it has skipped it, or has read the parent's very content.
- * No file with content can be among those, so the number tells whether all placeholders are. */
+ * Both need the parent's look. If no file with content has that, only placeholders are counted, and
+ * so one that was read cannot be made up for by a changed file that was skipped. */
 int ledger_settle(struct ledger *l, struct volumes_job *job, const char *path,
                   const struct volumes_source *s, struct err *e)
 {

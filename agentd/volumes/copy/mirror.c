@@ -23,7 +23,7 @@ struct mirror {
     struct volumes_job *job;
     const char *folder;
     int folder_fd;
-    struct stat folder_st;
+    struct stat folder_st, kept_st;
     struct ledger *ledger; /* of the source that is being copied */
     struct ledger shared;  /* of hard links, by inode; hollow: a name has a placeholder */
     bool split_link;
@@ -56,8 +56,26 @@ static int take_step(struct mirror *m, struct err *e)
     return rc < 0 ? rc : disk_room_check(m->folder, e);
 }
 
-static int remove_entry(int dir_fd, const char *name, struct err *e)
+/* The reader notices a changed file by its new inode, so that of a placeholder must not be used
+ * again during this backup. A placeholder has at most one block, for its attributes. */
+static void hold_inode(const struct mirror *m, int dir_fd, const char *name)
 {
+    struct stat st;
+
+    if (fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
+        st.st_blocks * S_BLKSIZE > st.st_blksize)
+        return;
+    CLEANUP_FREE char *held = xasprintf("held-%ju", (uintmax_t)st.st_ino);
+
+    if (linkat(dir_fd, name, m->folder_fd, held, 0) < 0)
+        return; /* it is held already, or ledger_settle() notices the harm */
+}
+
+/* `m` is NULL unless the entry is in a copy that is still to be read. */
+static int remove_entry(const struct mirror *m, int dir_fd, const char *name, struct err *e)
+{
+    if (m != NULL)
+        hold_inode(m, dir_fd, name);
     if (unlinkat(dir_fd, name, 0) == 0 || errno == ENOENT)
         return 0;
     CLEANUP_DIR DIR *dir =
@@ -65,7 +83,7 @@ static int remove_entry(int dir_fd, const char *name, struct err *e)
     int rc = 0;
 
     for (const struct dirent *d; dir != NULL && rc == 0 && (d = folder_next(dir)) != NULL;)
-        rc = remove_entry(dirfd(dir), d->d_name, e);
+        rc = remove_entry(m, dirfd(dir), d->d_name, e);
     if (rc == 0 && unlinkat(dir_fd, name, AT_REMOVEDIR) < 0)
         return err_errno(e, errno, "cannot remove %.100s from the copy", name);
     return rc;
@@ -96,6 +114,8 @@ static int copy_content(struct mirror *m, const struct entry *f, bool is_new, st
 
     if (from < 0 || to < 0 || ftruncate(to, size) < 0)
         return failed(f, e);
+    /* A long write sets the stamp when it begins. Seeking data takes its lock, and so awaits it. */
+    (void)next_data(from, 0, size);
     /* A write through mmap changes the stamp only if the page was clean. */
     if (m->job->pause == NULL && sync_file_range(from, 0, 0, whole_sync) < 0)
         return failed(f, e);
@@ -203,8 +223,9 @@ static int copy_hard_link(struct mirror *m, const struct entry *f, bool has_plac
     m->split_link |= all != NULL && all->hollow;
     int rc = copy_entry(m, &shared, e);
 
+    /* A name with content is linked anew in every pass, and has no inode to hold. */
     if (rc == 0)
-        rc = remove_entry(f->to_fd, f->name, e);
+        rc = remove_entry(f->known != NULL && !f->known->hollow ? NULL : m, f->to_fd, f->name, e);
     if (rc == 0 && linkat(m->folder_fd, name, f->to_fd, f->name, 0) < 0)
         return failed(f, e);
     if (rc == 0 && f->known != NULL && !m->ledger->outlines) {
@@ -246,7 +267,7 @@ static int copy_folder(struct mirror *m, const struct entry *f, struct err *e)
         return failed(f, e);
     for (const struct dirent *d; rc == 0 && (d = folder_next(to)) != NULL;) {
         if (fstatat(f->fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-            rc = remove_entry(dirfd(to), d->d_name, e);
+            rc = remove_entry(m, dirfd(to), d->d_name, e);
     }
     while (rc == 0) {
         errno = 0;
@@ -257,6 +278,11 @@ static int copy_folder(struct mirror *m, const struct entry *f, struct err *e)
         rc = copy_child(m, f, dirfd(to), d->d_name, e);
     }
     return rc;
+}
+
+static bool is_same(const struct stat *a, const struct stat *b)
+{
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
 static bool is_reusable(const struct entry *f)
@@ -275,8 +301,7 @@ static int copy_entry(struct mirror *m, struct entry *f, struct err *e)
 {
     int rc = fstat(f->fd, &f->st) == 0 ? take_step(m, e) : failed(f, e);
 
-    /* A bound folder may contain the copy. */
-    if (rc < 0 || (f->st.st_dev == m->folder_st.st_dev && f->st.st_ino == m->folder_st.st_ino))
+    if (rc < 0 || is_same(&f->st, &m->folder_st) || is_same(&f->st, &m->kept_st))
         return rc;
     if (S_ISREG(f->st.st_mode) && !f->shared) {
         f->known = ledger_file(m->ledger, f->path_hash);
@@ -286,14 +311,11 @@ static int copy_entry(struct mirror *m, struct entry *f, struct err *e)
             return 0;
     }
     const bool is_hollow = f->known != NULL && f->known->hollow, is_new = !is_reusable(f);
-    /* The reader notices a change by the new inode, so the old one must not be free yet. */
-    CLEANUP_CLOSE int old =
-        is_hollow && is_new ? openat(f->to_fd, f->name, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
 
     if (S_ISREG(f->st.st_mode) && f->st.st_nlink > 1 && !f->shared)
         return copy_hard_link(m, f, is_hollow && !is_new, e);
     if (is_new)
-        rc = remove_entry(f->to_fd, f->name, e);
+        rc = remove_entry(m, f->to_fd, f->name, e);
     if (rc < 0)
         return rc;
     if (S_ISDIR(f->st.st_mode))
@@ -303,12 +325,13 @@ static int copy_entry(struct mirror *m, struct entry *f, struct err *e)
     return copy_special(m, f) && copy_attributes(m, f) ? 0 : failed(f, e);
 }
 
-struct mirror *mirror_new(struct volumes_job *job, const char *folder, struct err *e)
+struct mirror *mirror_new(struct volumes_job *job, const char *folder, const char *kept,
+                          struct err *e)
 {
     CLEANUP_FREE struct mirror *m = xcalloc(1, sizeof(*m));
     CLEANUP_CLOSE int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
 
-    if (fd < 0 || fstat(fd, &m->folder_st) < 0) {
+    if (fd < 0 || fstat(fd, &m->folder_st) < 0 || stat(kept, &m->kept_st) < 0) {
         (void)err_errno(e, errno, "open %s", folder);
         return NULL;
     }
@@ -330,15 +353,15 @@ int mirror_update(struct mirror *m, int source_fd, const char *name, struct ledg
     return rc == 0 && m->split_link ? copy_entry(m, &top, e) : rc;
 }
 
-void mirror_expire(const char *folder, int64_t age_s)
+void volumes_expire(const char *folder, int64_t age_s)
 {
     CLEANUP_DIR DIR *dir = opendir(folder);
     struct stat st;
 
     for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
         if (fstatat(dirfd(dir), d->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-            llabs(clock_wall_ns() / TEXT_NS_PER_S - st.st_ctim.tv_sec) > age_s)
-            (void)remove_entry(dirfd(dir), d->d_name, NULL);
+            llabs(clock_wall_ns() / TEXT_NS_PER_S - st.st_ctim.tv_sec) >= age_s)
+            (void)remove_entry(NULL, dirfd(dir), d->d_name, NULL);
     }
 }
 
@@ -346,6 +369,6 @@ void mirror_free(struct mirror *m)
 {
     ledger_clear(&m->shared);
     (void)close(m->folder_fd);
-    (void)remove_entry(AT_FDCWD, m->folder, NULL); /* its owner tries again */
+    (void)remove_entry(NULL, AT_FDCWD, m->folder, NULL); /* its owner tries again */
     free(m);
 }

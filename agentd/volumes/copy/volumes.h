@@ -193,6 +193,9 @@ struct volumes_capture {
     int (*read)(struct volumes_source *source, const struct volumes_view *view, struct err *e);
 };
 
+/* Removes the entries of a cache's folder that have not changed for at least that long. */
+void volumes_expire(const char *folder, int64_t age_s);
+
 /* Blocks, and so runs on a thread of the caller. A REMOVE_COPY of the scratch must follow, whose
  * end also takes care of containers that could not be resumed. */
 void volumes_capture(struct volumes *v, const struct volumes_capture *q);

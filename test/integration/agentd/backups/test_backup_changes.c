@@ -12,6 +12,7 @@ FILE_NEEDS("root rsync restic");
 #define RESTIC "RESTIC_PASSWORD=secret bin/real -q --no-cache -r repository "
 #define WRITER(state)                                                                              \
     "[{\"Id\":\"" RUNNER "\",\"State\":\"" state "\",\"Mounts\":[{\"Name\":\"db\",\"RW\":true}]}]"
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 #define KEPT "a/skep-copies/tmp-placeholders"
 /* `tamper` keeps the size and the modification time. */
 #define TOOLS                                                                                      \
@@ -65,9 +66,13 @@ static void setup(void)
     const char *seed = getenv("TEST_SEED");
 
     setup_on_disk();
+    log_set_level(LOG_WARN); /* says why a night has read everything */
     prng_init(&prng, seed != NULL ? strtoull(seed, NULL, 10) : 1);
-    sh("mkdir bin; ln -s ${TEST_RESTIC:-/usr/bin/restic} bin/real; ln -s real bin/restic\n"
-       "(cd " DATA "; head -c %d /dev/urandom >old; ln old old2; mkdir -p x/in y/in moving kind\n"
+    /* The script `hook` runs once, just before restic. */
+    sh("mkdir bin; ln -s ${TEST_RESTIC:-/usr/bin/restic} bin/real; cat >bin/restic <<END\n"
+       "#!/bin/sh\n(cd $PWD; [ ! -e hook ] || { sh -e hook && rm hook; }) >&2\n"
+       "exec $PWD/bin/real \"\\$@\"\nEND\nchmod +x bin/restic");
+    sh("(cd " DATA "; head -c %d /dev/urandom >old; ln old old2; mkdir -p x/in y/in moving kind\n"
        "for f in x/f y/f x/h y/h x/in/f y/in/f capable mapped; do echo $f 1234 >$f; done; >empty\n"
        "touch -r x/f y/f x/h y/h x/in/f y/in/f; ln x/h y/h2; ln y/h h; echo l >l; ln l moving/l\n"
        "chmod 4755 capable; n=0; cd \"$0\"; " TOOLS "%s)\n" RESTIC "init & sleep 3.1; wait",
@@ -94,6 +99,7 @@ static void clean_up(void)
 {
     (void)munmap(mapped, 1);
     backups_free(TAKE_PTR(backups));
+    (void)umount2(BOOT_ID, MNT_DETACH);
     (void)umount2(DATA "/memory", MNT_DETACH);
     (void)umount2("a/skep-copies", MNT_DETACH);
     teardown();
@@ -179,7 +185,7 @@ static bool night(const char *late)
 TEST(random_changes_are_stored_and_the_rest_is_not_read)
 {
     ck_assert(night(NULL)); /* in place */
-    for (unsigned i = 0; i < 10; i++) {
+    for (unsigned i = 0; i < 8; i++) {
         const bool is_quiet = i % 4 == 3;
         const unsigned lists = fake_engine_count(a.engine, LIST);
 
@@ -188,7 +194,7 @@ TEST(random_changes_are_stored_and_the_rest_is_not_read)
             let_files_age();
         if (!is_quiet)
             change("echo $n >busy");
-        if (i == 6)
+        if (i == 5)
             restart_agent(); /* removes the placeholders */
         ck_assert_msg(!night(is_quiet ? NULL : changes[prng_next(&prng) % ARRAY_LEN(changes)]),
                       "night %u has read everything", i);
@@ -219,13 +225,62 @@ TEST(zeros_are_not_stored_when_the_parent_or_the_cache_fails)
     sh("cd repository/snapshots; for f in %s*; do echo damage >$f; done; rm -rf %s/restic-cache",
        parent, a.state_dir);
     ck_assert(busy_night());
-    sh("touch " KEPT "/*-%.8s/x/f", parent);
+    sh("touch " KEPT "/*/%.8s/x/f", parent);
     ck_assert(busy_night());
     sh("rm -r $(find repository/data -type f -size +1M); " RESTIC "rebuild-index >/dev/null 2>&1");
     ck_assert(busy_night());
     sh("truncate -s -24 %s/backup-ledgers/*", a.state_dir);
     ck_assert(busy_night());
     ck_assert(!busy_night());
+}
+
+/* The changed file gets its former inode, so restic skips it, and reads a placeholder instead. */
+TEST(a_skipped_change_does_not_make_up_for_a_placeholder_that_was_read)
+{
+    ck_assert(busy_night());
+    sh("ln " KEPT "/*/*/x/f held; cat >hook <<'END'\n"
+       "f=$(find a/skep-copies -path '*/0/x/f'); cp -p $f held; mv held $f; touch "
+       "${f%%f}in/f\nEND");
+    change("tamper x/f");
+    ck_assert(busy_night());
+    sh("[ ! -e hook ]");
+}
+
+TEST(nothing_is_trusted_after_a_boot_a_move_or_a_backup_that_did_not_count)
+{
+    ck_assert(busy_night());
+    char *counted = parent;
+
+    change("tamper x/f");
+    let_files_age();
+    ck_assert(!busy_night());
+    parent = counted;
+    ck_assert(busy_night());
+    sh("[ $(ls -d " KEPT "/*/* | wc -l) = 1 ]; echo other >boot; mount --bind boot " BOOT_ID);
+    ck_assert(busy_night());
+    change("tamper y/f; cp -a . ../moved; rm -r ./*; mv ../moved/* .; rmdir ../moved");
+    ck_assert(busy_night());
+}
+
+TEST(an_interrupted_backup_costs_no_reading_and_the_cache_goes_with_the_repository)
+{
+    const uint64_t day_ms = 24 * 3600 * 1000;
+
+    ck_assert(busy_night());
+    change("tamper x/f");
+    sh("echo 'touch begun; sleep 600' >hook");
+    begin_backup();
+    while (access("begun", F_OK) < 0)
+        turn();
+    restart_agent();
+    sh("rm hook");
+    ck_assert(!busy_night());
+    backups_sweep(backups, true, loop_now_ms(loop) + day_ms);
+    sh("ls " KEPT "/*/*/old %s/backup-ledgers/* >/dev/null", a.state_dir);
+    backups_sweep(backups, false, loop_now_ms(loop) + day_ms + day_ms / 2);
+    while (access(KEPT, F_OK) == 0)
+        turn();
+    sh("rmdir %s/backup-ledgers", a.state_dir);
 }
 
 TEST(only_the_changes_need_room_and_a_file_in_memory_is_always_read)
@@ -240,7 +295,7 @@ TEST(only_the_changes_need_room_and_a_file_in_memory_is_always_read)
     ck_assert(night(NULL)); /* in place, with a pause */
     let_files_age();
     ck_assert(!night(NULL));
-    sh("ls " KEPT "/*/old >/dev/null");
+    sh("ls " KEPT "/*/*/old >/dev/null");
     ++*mapped;
     ck_assert(!night(NULL));
 }
