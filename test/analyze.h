@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "common/err.h"
+#include "common/folder.h"
 #include "agentd/networks/linux/pairs.h"
 
 /* These return negative numbers, always. */
@@ -19,6 +20,15 @@
 
 /* One of the two is there. */
 #define pairs_next(p) (pairs_next(p) && ((p)->have != NULL || (p)->want != NULL))
+
+/* A folder that could not be opened has no entries, and any other has a descriptor. */
+#define folder_next(dir) ((dir) != NULL ? folder_next(dir) : NULL)
+#define dirfd(dir) (dirfd(dir) & __INT_MAX__)
+
+/* The analyzer does not know that a key's length lies within its array. */
+#undef HASH_FUNCTION
+#define HASH_FUNCTION(key, length, hash) ((hash) = analyze_hash(key, length))
+unsigned analyze_hash(const void *key, size_t length);
 
 /* What was taken out of a list or a table is in there no more: the analyzer does not follow the
  * links that say so. */

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs the linters on what is new since BASE, by default the latest release. Older code gets no lint pass.
 #   C       clang-tidy (bugprone, analyzer, performance) on new lines, in the product and in tests; and GCC 12 must still
-#           parse the file (deploy/compiler.mk says why)
+#           parse the file (deploy/compiler.sh says why)
 #   shell   shellcheck at every severity on new lines; `make tidy` checks all scripts for warnings and errors
 #   Python  flake8 on new files, and mypy --strict on new files outside test/
 #   YAML    yamllint on changed files of the playbook
@@ -21,10 +21,13 @@ checks+=',-bugprone-assignment-in-if-condition,-bugprone-branch-clone' # as read
 checks+=',-bugprone-narrowing-conversions'       # char arithmetic, all of it
 checks+=',-bugprone-implicit-widening-of-multiplication-result,-bugprone-sizeof-expression' # enums; arrays of pointers
 checks+=',-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling' # wants memcpy_s
+checks+=',-clang-analyzer-optin.taint.*'         # does not know that strspn and the like stay inside a text that was read
+checks+=',-clang-analyzer-optin.core.EnumCastOutOfRange' # a loop over an enum ends behind its last value
 checks+=',-bugprone-multi-level-implicit-pointer-conversion' # wants a cast wherever an array of pointers is allocated or freed
 checks+=',-bugprone-inc-dec-in-conditions'       # && and || fix the order, and the compiler warns where nothing does
 source_flags=(-x c -I. -Ibuild/release/gen -D_GNU_SOURCE '-DSKEP_VERSION="0"')
 flags=("${source_flags[@]}" -std=gnu23 -w)
+flags+=(-D__builtin_c23_va_start=__builtin_va_start) # The analyzer does not know that C23's va_start fills the list.
 # The steps that the analyzer explores per function. With clang's default of 225000, a large change takes half an hour.
 flags+=(-Xclang -analyzer-config -Xclang "max-nodes=${NODES:-12000}")
 
@@ -80,9 +83,11 @@ analyze_c() {
     gcc-12 "${source_flags[@]}" -std=gnu2x -fsyntax-only -Werror=implicit "$1" 2>&1 ||
         { echo "$1: GCC 12, which compiles the packages for Debian 12, refuses this" && return; }
     case $1 in
-    common/err.[ch] | agentd/networks/linux/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
+    common/err.[ch] | common/folder.[ch] | agentd/networks/linux/pairs.[ch] | test/analyze.h) ;; # these define what analyze.h replaces
     *) flags+=(-include test/analyze.h) ;;
     esac
+    # A test that cannot get a socket or a file fails at its first use.
+    [[ $1 != test/* ]] || checks+=',-clang-analyzer-unix.StdCLibraryFunctions,-clang-analyzer-unix.Stream'
     if [ "${CI:-}" != true ]; then
         key=$clean/$( (echo "$checks ${flags[*]} $lines" && clang-22 "${flags[@]}" -E "$1") 2>&1 | sha1sum | cut -c 1-40)
         [ ! -e "$key" ] || return 0

@@ -38,7 +38,7 @@ static size_t dirty_count, dirty_dir_count, removed_count;
 static unsigned saved_count;
 static char piece[PIECE_BYTES];
 
-#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 
 static void fail(const char *what)
 {
