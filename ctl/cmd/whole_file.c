@@ -76,11 +76,14 @@ int whole_file_close(struct whole_file *f, int rc, struct err *e)
         rc = err_errno(e, errno, "cannot write to %s", f->path);
     if (f->partial_path == NULL)
         return rc;
+    /* link() takes only a free name. A file system without hard links leaves a short race. */
+    if (rc == 0 && f->must_be_new && link(f->partial_path, f->path) < 0 &&
+        lstat(f->path, &(struct stat){ 0 }) == 0)
+        rc = err_set(e, ERR_PRECONDITION, "%.150s has appeared meanwhile, and stays", f->path);
     if (rc == 0 && rename(f->partial_path, f->path) < 0)
         rc = err_errno(e, errno, "cannot write to %s", f->path);
-    if (rc < 0)
-        (void)unlink(f->partial_path);
-    else
+    (void)unlink(f->partial_path); /* rename() keeps both names of one file */
+    if (rc == 0)
         (void)folder_sync_parent(f->path, NULL); /* some network file systems cannot */
     removed_on_signal = NULL;
     return rc;

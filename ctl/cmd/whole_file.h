@@ -12,6 +12,7 @@ struct whole_file {
     int fd;
     const char *path;
     char *partial_path; /* NULL: a pipe or device, which is written directly */
+    bool must_be_new;   /* the caller sets it, if a file that appears meanwhile must stay */
 };
 
 /* "-" is standard output. Refuses terminals. The file's mode is 0600. */

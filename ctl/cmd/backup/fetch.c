@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/image/tar.h"
 #include "common/json_member.h"
 #include "common/model/folder_volume.h"
 #include "common/model/level.h"
@@ -20,7 +21,7 @@
 
 #define IS(item, TYPE) ((item)->type == SKEP__BACKUP_ITEM__TYPE__##TYPE)
 
-enum { LINE_BYTES_MAX = 1 << 20, TAR_BLOCK = 512 };
+enum { LINE_BYTES_MAX = 1 << 20 };
 
 struct reader {
     struct ctl *c;
@@ -30,7 +31,9 @@ struct reader {
     const char *what;
     size_t top_size; /* of the part's path in the listing; 0: it has not been listed */
     bool is_folder;
-    uint64_t due_bytes; /* at least. restic 0.14 may exit with 0 after a part of an archive */
+    uint64_t due, arrived; /* a file's bytes, or a folder's entries */
+    uint64_t skip_bytes;   /* up to the archive's next header */
+    uint64_t pax_bytes;    /* the next file's size, if its header has no room for that */
     struct whole_file to;
 };
 
@@ -73,11 +76,11 @@ static const char *mount_of(struct arena *a, const Skep__BackupItem *item)
     return item->target[0] == '/' ? arena_printf(a, "%s:%s", service, item->target) : "";
 }
 
+/* A mount is no name, because a backup knows neither its subpath nor the mounts inside it. */
 static bool is_called(struct arena *a, const Skep__BackupItem *item, char *name)
 {
     const char *full = arena_printf(a, "%s%s", item->name, IS(item, DUMP) ? ".dump" : "");
-    const char *names[] = { item->name, full, key_of(item, item->name), name_of(a, item),
-                            mount_of(a, item) };
+    const char *names[] = { item->name, full, key_of(item, item->name), name_of(a, item) };
     char *at = strrchr(name, '@');
 
     if (at != NULL && at != name && strcmp(at + 1, item->hostname) == 0)
@@ -85,7 +88,7 @@ static bool is_called(struct arena *a, const Skep__BackupItem *item, char *name)
     return TEXT_IS_IN(name, names) || holds(a, item, name);
 }
 
-/* The longest beginning counts, because one mount may lie in another. */
+/* The longest beginning counts, because one folder may lie in another. */
 static int find_part(struct reader *r, struct arena *a, struct err *e)
 {
     struct strings all = { 0 }, found = { 0 };
@@ -163,18 +166,45 @@ static int take_line(struct reader *r, const char *line, struct err *e)
         r->is_folder = is_folder;
     }
     if (is_top && is_folder)
-        r->due_bytes = 2 * (uint64_t)TAR_BLOCK;
-    else if (!cmd_lists(r->c->cmd, "output"))
+        return 0;
+    if (!cmd_lists(r->c->cmd, "output"))
         (void)fprintf(r->c->out, "%-11s %12llu  %.19sZ  %s\n",
                       json_member_text(node, "permissions"), size, json_member_text(node, "mtime"),
                       name);
     else if (is_folder || strcmp(type, "file") == 0 || (!is_top && strcmp(type, "symlink") == 0))
-        r->due_bytes += is_top ? size : (size + TAR_BLOCK - 1) / TAR_BLOCK * TAR_BLOCK + TAR_BLOCK;
+        r->due += is_top ? size : 1;
     else if (is_top)
         return err_set(e, ERR_INVALID, "%.100s is a %.20s; fetch a file or a folder", name, type);
-    else
+    else {
+        r->due += strrchr(path, '/') == path + r->top_size; /* restic omits the deeper ones */
         (void)fprintf(r->c->err, "%s is a %s, and arrives empty or not at all.\n", name, type);
+    }
     return 0;
+}
+
+/* Counts entries, because restic ends an archive in good order if it cannot read a folder. Returns
+ * the start of an incomplete header. A zero must follow the bytes. */
+static char *count_entries(struct reader *r, char *at, const char *end)
+{
+    for (struct tar_header h;; at += TAR_BLOCK) {
+        uint64_t skipped = MIN(r->skip_bytes, (uint64_t)(end - at));
+
+        r->skip_bytes -= skipped;
+        at += skipped;
+        if (end - at < TAR_BLOCK || !tar_parse(at, &h) ||
+            (h.type == 'x' && h.size > (uint64_t)(end - at - TAR_BLOCK)))
+            return at;
+        r->arrived += strchr("xLK", h.type) == NULL; /* these describe the next entry */
+        r->skip_bytes = MAX(h.size, r->pax_bytes) + tar_padding(MAX(h.size, r->pax_bytes));
+        r->pax_bytes = 0;
+        for (uint64_t i = 0, size; h.type == 'x' && i < h.size; i += MIN(MAX(size, 1), h.size)) {
+            char *key; /* a record is "SIZE KEY=VALUE" */
+
+            size = strtoull(at + TAR_BLOCK + i, &key, 10);
+            if (text_begins(key, " size="))
+                r->pax_bytes = strtoull(key + strlen(" size="), NULL, 10);
+        }
+    }
 }
 
 /* Every node can read the repository, but the one that had the data is known to reach it. */
@@ -201,31 +231,36 @@ static int open_part(struct reader *r, struct exchange **ret, struct err *e)
 
 static int read_part(struct reader *r, struct err *e)
 {
-    CLEANUP_FREE char *data = xmalloc(LINE_BYTES_MAX);
+    CLEANUP_FREE char *data = xcalloc(1, LINE_BYTES_MAX + 1);
     struct exchange *x = NULL;
-    size_t size = 0; /* of an incomplete line */
+    size_t size = 0; /* of an incomplete line or header */
     int rc = open_part(r, &x, e);
 
     for (ssize_t n;
          rc == 0 && (n = exchange_read(x, data + size, LINE_BYTES_MAX - size, e)) != 0;) {
         char *at = data, *end = data + size + MAX(n, 0);
 
-        rc = n < 0 ? (int)n : r->part.list ? 0 : whole_file_write(&r->to, data, (size_t)n, e);
+        rc = n < 0          ? (int)n
+             : r->part.list ? 0
+                            : whole_file_write(&r->to, data + size, (size_t)n, e);
         for (char *next;
              r->part.list && rc == 0 && (next = memchr(at, '\n', (size_t)(end - at))) != NULL;
              at = next + 1) {
             *next = '\0';
             rc = take_line(r, at, e);
         }
-        r->due_bytes -= r->part.list ? 0 : MIN(r->due_bytes, (uint64_t)n);
-        size = r->part.list ? (size_t)(end - at) : 0;
+        if (!r->part.list) {
+            r->arrived += r->is_folder ? 0 : (uint64_t)(end - at);
+            at = r->is_folder ? count_entries(r, at, end) : end;
+        }
+        size = (size_t)(end - at);
         memmove(data, at, size);
         if (size == LINE_BYTES_MAX)
-            rc = err_set(e, ERR_PROTO, "restic's listing has too long a line");
+            rc = err_set(e, ERR_PROTO, "restic has sent too long a line or header");
     }
     exchange_free(x);
-    if (rc == 0 && !r->part.list && r->due_bytes > 0)
-        return err_set(e, ERR_CORRUPT, "restic has sent only a part; try again");
+    if (rc == 0 && !r->part.list && (r->arrived != r->due || r->skip_bytes > 0))
+        return err_set(e, ERR_CORRUPT, "restic has not sent what it lists; try again");
     return rc < 0 || r->top_size > 0 ? rc : err_set(e, ERR_NOT_FOUND, "%s: no such file", r->what);
 }
 
@@ -293,6 +328,7 @@ static int fetch(struct reader *r, struct arena *a, struct err *e)
         return fetch_folder(r, a, path, e);
     int rc = whole_file_open(a, path, &r->to, e);
 
+    r->to.must_be_new = true;
     return rc < 0 ? rc : whole_file_close(&r->to, read_part(r, e), e);
 }
 
@@ -312,8 +348,13 @@ static int backup_read(struct ctl *c)
     r.part.list = true;
     r.part.recursive = fetches || flags_bool(c->flags, "recursive");
     rc = find_part(&r, &c->arena, &e);
-    if (rc == 0 && c->err_terminal != NULL)
-        (void)fprintf(c->err, "Reading %s in backup %.12s of %s.\n", r.part.snapshot->item->name,
+    /* A script hears it too if the item is older than others, or only its path's end has matched.
+     */
+    if (rc == 0 &&
+        (c->err_terminal != NULL || strcmp(r.part.snapshot->run_id, r.items[0]->run_id) != 0 ||
+         (IS(r.part.snapshot->item, FOLDER) && r.what[0] == '.')))
+        (void)fprintf(c->err, "Reading %s in backup %.12s of %s.\n",
+                      terminal_line(&c->arena, r.part.snapshot->item->name),
                       r.part.snapshot->run_id, time_or_never(&c->arena, r.part.snapshot->taken_at));
     if (rc == 0 && (rc = read_part(&r, &e)) == 0 && fetches)
         rc = fetch(&r, &c->arena, &e);
@@ -321,7 +362,7 @@ static int backup_read(struct ctl *c)
 }
 
 /* clang-format off */
-#define WHAT "WHAT is a volume, a folder such as ./uploads, or SERVICE:/MOUNT, each with an optional path, or a service for its dump."
+#define WHAT "WHAT is a volume or a folder such as ./uploads, with an optional path in it, or a service for its dump."
 
 const struct cmd command_backup_files = {
     .name = "backup files", .run = backup_read, ARGS(1, 2, "PROJECT [WHAT]"), .complete = "stack",

@@ -127,6 +127,7 @@ static const struct {
     { NO, NO, "GET", "/version", "request.archive.volume=data" },
     { YES, NO, "POST", "/", RESTORE "shop_folder.data.01234567" },
     { NO, NO, "POST", "/", RESTORE "shop_folder.data.01234567 request.archive.host_path=/srv" },
+    { NO, NO, "POST", "/", RESTORE "shop_folder.data.01234567 request.archive.snapshot.path=a" },
     { NO, NO, "POST", "/", RESTORE "shop_x_folder.data.01234567" },
     { NO, NO, "POST", "/", RESTORE "shop_data" },
     { HIDDEN, NO, "POST", "/", "request.archive.host_path=/srv" },
