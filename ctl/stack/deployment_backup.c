@@ -1,5 +1,4 @@
-/* Backs a project up before a release that may change its data, for x-skep.backup_before_release.
- */
+/* Backs a project up before a release that may change its data (x-skep.backup_before_release). */
 #include <string.h>
 
 #include "common/model/level.h"
@@ -17,8 +16,7 @@ struct backup {
     bool told;
 };
 
-/* As for the judge of releases, any service that may end and gets no requests may be a migration.
- */
+/* As for the judge, any service that may end and gets no requests may be a migration. */
 static bool may_change_data(const struct deployment *d, const Skep__PlanService *s)
 {
     const Skep__Service *there = deployment_find(d, s->name);
@@ -54,7 +52,8 @@ static int look(struct watch *w, struct context *scratch, struct err *e)
         b->id = arena_strdup(&b->c->arena, ((const Skep__BackupRun *)begun)->id);
     w->done = o != NULL && o->backup_run->ended_at != 0;
     if (w->done && o->backup_run->n_gaps > 0)
-        return err_set(e, ERR_PRECONDITION, "it lacks data, which 'ctl status' names");
+        return err_set(e, ERR_PRECONDITION, "it lacks %s: %s", o->backup_run->gaps[0]->item->name,
+                       o->backup_run->gaps[0]->reason);
     return w->done && o->backup_run->error[0] != '\0'
                ? err_set(e, ERR_PRECONDITION, "%s", o->backup_run->error)
                : rc;
@@ -86,13 +85,14 @@ int deployment_back_up(const struct deployment *d, deployment_fn *deploy, const 
         return 0;
     int rc = cluster_need_level(ctl_context(c), LEVEL_8, "a backup before a release", e);
 
-    (void)fprintf(c->err, "%s %s first\n",
-                  client_is_dry(c->client) ? "Would back up" : "Backing up", b.stack);
+    if (rc == 0)
+        (void)fprintf(c->err, "%s %s first\n",
+                      client_is_dry(c->client) ? "Would back up" : "Backing up", b.stack);
     if (rc == 0 && !client_is_dry(c->client))
         rc = watch_run(ctl_context(c), &w, e, "the backup of %s", b.stack);
     c->backup_id = b.id;
     return rc == 0 ? 0
                    : err_wrap(e, rc,
-                              "nothing was deployed, because the backup failed; repair it, or add "
+                              "nothing was deployed; repair the backup, or deploy without it by "
                               "--no-backup");
 }

@@ -157,7 +157,7 @@ void backup_restore_call(struct incoming *in)
 
     if (answer_again(in))
         return;
-    if (recovery_is_needed(s, request_of(in))) {
+    if (request_of(in)->revision == 0 && recovery_is_needed(s, request_of(in))) {
         recovery_call(in);
         return;
     }

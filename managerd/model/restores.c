@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/bind_rules.h"
+#include "common/model/compose_rules.h"
 #include "common/model/node.h"
 #include "common/text_list.h"
 #include "common/text_match.h"
@@ -151,6 +152,29 @@ bool restore_decides_start(const struct store *s, const Skep__BackupRun *run)
     return false;
 }
 
+bool restore_has_stopped_stack(const struct store *s, const char *stack)
+{
+    const Skep__BackupRun *run = restore_under_way(s);
+
+    for (size_t i = 0; run != NULL && strcmp(run->stack, stack) == 0 && i < run->n_steps; i++) {
+        if (run->steps[i]->action == SKEP__BACKUP_STEP__ACTION__STOP &&
+            run->steps[i]->started_at != 0)
+            return true;
+    }
+    return false;
+}
+
+/* A change in between could start the new code, or its migration, on the former data. */
+int restore_check_stack(const struct store *s, const Skep__ServiceSpec *spec, struct err *e)
+{
+    const Skep__BackupRun *run = restore_under_way(s);
+    const char *stack = compose_label(spec, STACK_LABEL) ?: "";
+
+    if (run == NULL || stack[0] == '\0' || strcmp(run->stack, stack) != 0)
+        return 0;
+    return err_set(e, ERR_PRECONDITION, "%.64s is being rolled back with its data; " ADVICE, stack);
+}
+
 int restore_check_volume(const struct store *s, const char *name, struct err *e)
 {
     if (!restore_holds_volume(s, name))
@@ -175,7 +199,7 @@ int restore_check_start(const struct store *s, const Skep__Service *service, str
                        "the data of service %.64s is not completely restored; run the restore "
                        "again, or remove and deploy the service to accept the data as it is",
                        object_name(&service->base));
-    return 0;
+    return restore_check_stack(s, service->spec, e);
 }
 
 /* ---- what goes back together ---- */

@@ -28,7 +28,11 @@ bool restore_has_restarted(const struct store *s, const Skep__Service *service, 
 /* Tells whether a stored run must be kept, because it has left a service stopped, or overrules a
  * stored run that has. That is at most one run per service. */
 bool restore_decides_start(const struct store *s, const Skep__BackupRun *run);
-/* Fail if a restore holds the volume, or keeps the service stopped. */
+/* Tells whether a rollback with data is under way, and has begun to stop the stack. */
+bool restore_has_stopped_stack(const struct store *s, const char *stack);
+/* Fail if a restore holds the volume, keeps the service stopped, or rolls the spec's stack back. */
+int restore_check_stack(const struct store *s, const Skep__ServiceSpec *spec,
+                        struct err *e) MUST_CHECK;
 int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;
 int restore_check_start(const struct store *s, const Skep__Service *service,
                         struct err *e) MUST_CHECK;

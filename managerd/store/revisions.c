@@ -121,8 +121,7 @@ const Skep__History *revisions_assemble(const struct store *s, const char *stack
     return h;
 }
 
-/* A rollback without data serves the data of a later revision, so it does not stand for `number`.
- */
+/* A rollback without data serves a later revision's data, so it does not stand for `number`. */
 const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t number)
 {
     const Skep__HistoryEntry *found = NULL;

@@ -2,7 +2,7 @@
 # A release that runs a migration is backed up first, also by a deployer. After failed releases, the advice returns to the
 # code and the data from before the first of them.
 # lab: own
-# seconds: 120
+# seconds: 150
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/backups.sh"
 trap 'lab down; rm -rf "$outside"' EXIT
@@ -15,11 +15,14 @@ x-skep: {backup_before_release: true}
 services:
   migrate:
     image: busybox
-    command: sh -c 'echo $RELEASE >>/data/schemas; test $RELEASE = 1'
+    command: sh -c 'echo $RELEASE >>/data/schemas; test $RELEASE != 2 -a $RELEASE != 3'
     network_mode: none
     volumes: ["pages:/data"]
   app:
-    <<: *keeper
+    image: busybox
+    command: >
+      sh -c 'echo $RELEASE >>/data/schemas; cat /data/note >/tmp/found;
+      trap "sleep 3; exit" TERM; touch /tmp/started; sleep 3600 & wait'
     restart: always
     network_mode: none
     environment: [RELEASE]
@@ -43,17 +46,43 @@ release 3
 refuses "so does its failed correction" 'rollback --to 1 --with-data wiki' project_up wiki
 check "and the problem" has_problem '.*rollback --to 1 --with-data wiki'
 refuses "a script needs --yes" 'gives up all writes since' ctl stack rollback --to 1 --with-data wiki </dev/null
-refuses "the present revision has no backup" 'without a backup' ctl stack rollback --to 3 --with-data --yes wiki
+refuses "the present revision has no backup" 'made no backup' ctl stack rollback --to 3 --with-data --yes wiki
 check "the return" ctl stack rollback --to 1 --with-data --yes wiki
 eventually 60 "the application starts on the former data" started_with wiki_app before
 # shellcheck disable=SC2016 # the task expands it
 same "in its former version" 1 "$(in_keeper wiki_app 'echo $RELEASE')"
-same "and no later migration has touched that data" 1 "$(in_keeper wiki_app 'sort -u /data/schemas')"
+same "and no later version has touched that data" 1 "$(in_keeper wiki_app 'sort -u /data/schemas')"
 eventually 60 "no problem is left" has_no_update_problem
 
 check "a deployer" ctl user create -o "$outside/ci" --role deployer --stack wiki ci
 as_ci() { lab exec m1 env -C "$outside/wiki" ctl --identity "$outside/ci" --host "$(host_address m1)" "$@" </dev/null; }
-says "it can back up its project" 'is complete' as_ci backup run wiki
-refuses "but not the cluster" 'deployer' as_ci backup run
-refuses "nor return to a backup" 'deployer' as_ci stack rollback --to 1 --with-data --yes wiki
+refuses "it cannot back up the cluster" 'deployer' as_ci backup run
+give_note wiki_app second
+release 4
+says "but its release gets a backup" 'Backing up wiki' as_ci compose up -d --pull never --wait
+refuses "to which it cannot return" 'deployer' as_ci stack rollback --to 4 --with-data --yes wiki
+give_note wiki_app third
+
+# The version that is left has worked, so an ordinary rollback would let it serve until the migration has ended.
+check "an admin can" remember ctl stack rollback --to 4 --with-data --yes wiki
+eventually 60 "the application starts on that backup" started_with wiki_app second
+same "which no later version has touched" 1 "$(in_keeper wiki_app 'sort -u /data/schemas')"
+eventually 60 "without a problem" has_no_update_problem
+check "the printed command" take_advice 'ctl volume failover wiki_pages' said
+eventually 60 "brings the newer data back" started_with wiki_app third
+
+check "another rollback" ctl stack rollback --to 1 --with-data --yes --detach wiki
+refuses "lets nobody deploy meanwhile" 'being rolled back' project_up wiki --no-backup
+eventually 90 "and ends without its client" started_with wiki_app second
+
+# Here the migration succeeds, and the judge of a protected project sees the application fail.
+# shellcheck disable=SC2016 # Compose expands it
+sed -i 's/^x-skep: {/&protect: true, /; s/cat .data.note/test $RELEASE != 5 || exit; &/' "$outside/wiki/compose.yaml"
+release 5
+refuses "a protected release names the return too" 'rollback --to 6 --with-data wiki' project_up wiki
+says "as does why" 'rollback --to 6 --with-data wiki' eval 'ctl why wiki_app || true'
+check "that return" ctl stack rollback --to 6 --with-data --yes wiki
+eventually 60 "serves the former data" started_with wiki_app second
+same "untouched" 1 "$(in_keeper wiki_app 'sort -u /data/schemas')"
+eventually 60 "and ends the problems" has_no_update_problem
 finish

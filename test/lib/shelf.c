@@ -183,7 +183,8 @@ static Skep__BackupJob *job_with(const char *const *names)
     Skep__BackupJob *job = MESSAGE_NEW(&shelf.arena, backup_job);
 
     for (; *names != NULL; names++)
-        LIST_ADD(&shelf.arena, job->n_paths, job->paths, path_of(*names));
+        LIST_ADD(&shelf.arena, job->n_paths, job->paths,
+                 strncmp(*names, "run-", 4) == 0 ? shelf_str(*names) : path_of(*names));
     return job;
 }
 

@@ -158,18 +158,19 @@ class Steps:
         self.main.substitute('compose.yaml', *((r'(?m)^x-skep: \{', f'x-skep: {{{line}, ') if '\nx-skep: {' in text
                                                else (r'\A', f'x-skep: {{{line}}}\n')))
         revision, number = self.laptop.ask('stack', 'history', self.name)[-1]['Revision'], next(self.numbers)
-        path = self.main.add_migration(number, f'RENAME COLUMN {column} TO text{number}')
+        self.main.add_migration(number, f'RENAME COLUMN {column} TO text{number}')
         self.main.commit(version=number, defect='', column=f'text{number}')
-        entries = self.visitors.acknowledged()
         self.must('compose', 'up', '-d', '--build')
         self.built = self.main.files
+        self.ever_given.add(self.built)
         result = self.must('stack', 'rollback', '--to', revision, '--with-data', self.name, '--yes')
-        self.visitors.expect_only(entries)
-        self.fail('advice', 'gives up all writes since' not in result.text and 'the return names no time')
-        path.unlink()
+        if not (since := re.search(r'gives up all writes since (\S+)', result.text)):
+            raise Stuck('the rollback with data names no time')
+        self.visitors.expect_only(self.visitors.acknowledged(judge.time_of(since[1])))
         (self.main.folder / 'compose.yaml').write_text(text)
-        self.main.commit(version=next(self.numbers), column=column)
-        self.give(former, is_certain=True)
+        self.main.commit()
+        self.scene.given, self.deployed = {former}, former
+        # The migration stays in the branch, so the correction runs it again.
         self.scene.is_safe, self.scene.needs_correction = False, True
 
     def do_edit(self):

@@ -41,6 +41,7 @@ class Visitors:
         self.lab, self.app = lab, app
         self.tls = ssl.create_default_context(cafile=lab.folder / 'acme-root.pem')
         self.requests, self.open, self.due, self.due_since = [], [], set(), 0
+        self.answered_at = {}
         self.patience_s = PATIENCE_S
         self.lock, self.expect_page = threading.Lock(), False
         self.numbers, self.streams = itertools.count(), contextlib.ExitStack()
@@ -129,11 +130,12 @@ class Visitors:
         with self.lock:
             if request.result == '201' and request.began >= self.due_since:
                 self.due.add(entry)
+                self.answered_at[entry] = request.ended
         return request
 
-    def acknowledged(self):
+    def acknowledged(self, before=float('inf')):
         with self.lock:
-            return set(self.due)
+            return {entry for entry in self.due if self.answered_at.get(entry, 0) < before}
 
     def expect_only(self, entries):
         """Records that the team has knowingly replaced the data. What was written meanwhile may be on either side."""

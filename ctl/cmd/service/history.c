@@ -215,12 +215,18 @@ static int wait_for_changed(struct ctl *c, const Skep__HistoryEntry *entry)
 
 static int roll_back_with_data(struct ctl *c, const char *stack, uint64_t revision)
 {
+    static const char *const others[] = { "detailed-exit-code", "format", "keep-secrets",
+                                          "progress", "wait-timeout" };
     Skep__BackupRestoreRequest body = SKEP__BACKUP_RESTORE_REQUEST__INIT;
     ProtobufCMessage *m = NULL;
     struct err e = { 0 };
 
-    if (!flags_given(c->flags, "to") || flags_bool(c->flags, "keep-secrets"))
-        return ctl_fail(c, "--with-data needs --to, and takes no --keep-secrets");
+    if (!flags_given(c->flags, "to"))
+        return ctl_fail(c, "--with-data needs --to; 'ctl stack history' lists the revisions");
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        if (flags_given(c->flags, others[i]))
+            return ctl_fail(c, "--with-data cannot be combined with --%s", others[i]);
+    }
     body.stack = (char *)stack;
     body.revision = revision;
     body.dry_run = true;

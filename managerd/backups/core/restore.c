@@ -308,12 +308,6 @@ static void set_run_state(struct pass *p, const Skep__Service *old, Skep__RunSta
 {
     Skep__Service service = *old;
 
-    /* No former task is left, and a pending rollback could start the version that it leaves. */
-    if (state == SKEP__RUN_STATE__RUN_ACTIVE && p->run->stack[0] != '\0' && p->run->revision == 0 &&
-        old->update_status != NULL) {
-        service.update_status = arena_dup(p->arena, old->update_status, sizeof(Skep__UpdateStatus));
-        service.update_status->state = SKEP__UPDATE_STATUS__STATE__COMPLETED;
-    }
     service.run_state = state;
     if (state == SKEP__RUN_STATE__RUN_ACTIVE && !is_ended_migration(p->env->store, old))
         service.start_count++;
@@ -350,6 +344,12 @@ static bool has_tasks(const struct store *s, const char *service_id)
     return false;
 }
 
+static bool is_rolled_back(const struct pass *p, const Skep__Service *service)
+{
+    return p->run->stack[0] != '\0' &&
+           same(compose_label(service->spec, STACK_LABEL), p->run->stack);
+}
+
 /* Returns whether the services of all data that is yet to be activated are at rest. */
 static bool stop_services(struct pass *p)
 {
@@ -366,8 +366,9 @@ static bool stop_services(struct pass *p)
         for (size_t i = 0; i < step->n_service_ids; i++)
             restore_list_add(p->arena, &ids, &count, step->service_ids[i]);
     }
+    /* Also a service without data can write, through a database. */
     EACH_OBJECT (Skep__Service, service, p->env->store, SKEP__KIND__KIND_SERVICE) {
-        if (p->run->revision != 0 && same(compose_label(service->spec, STACK_LABEL), p->run->stack))
+        if (is_rolled_back(p, service))
             restore_list_add(p->arena, &ids, &count, service->id);
     }
     for (size_t i = 0; i < count; i++) {
@@ -430,6 +431,11 @@ static void record(struct pass *p, Skep__BackupStep *activation)
                                  "When node %s is back, it keeps its data of volume %s as the "
                                  "superseded copy %.12s.",
                                  former->host->hostname, item->name, former->id));
+    else if (former != NULL && p->run->stack[0] != '\0')
+        add_note(p, arena_printf(p->arena,
+                                 "'ctl volume failover %s --from %.12s' brings back the data that "
+                                 "was set aside. It needs the newer version.",
+                                 item->name, former->id));
 }
 
 /* Records the activated volumes, and has all other remains removed. Until then the volumes' records
@@ -466,7 +472,8 @@ static bool may_have_changed(const struct pass *p, const Skep__BackupStep *activ
     return v == NULL || volume_mark_of(v).identity[0] == '\0';
 }
 
-/* A service starts on data that is all new, or that is all as it was when this run stopped it. */
+/* A service starts on data that is all new, or that is all as it was when this run stopped it. New
+ * data also needs the revision that the run still owes. */
 static bool may_start(const struct pass *p, const char *id)
 {
     bool whole_run = p->run->type == SKEP__BACKUP_RUN__TYPE__RESTORE;
@@ -485,7 +492,7 @@ static bool may_start(const struct pass *p, const char *id)
         if (step->action == ACTION(ACTIVATE) && may_have_changed(p, step))
             all_old = false;
     }
-    return all_new || (all_old && has_run);
+    return (all_new && p->run->revision == 0) || (all_old && has_run);
 }
 
 /* A service that was stopped beforehand has no START step. It needs a failed one if its data is
@@ -641,10 +648,10 @@ int restore_roll_back(const struct core_env *env, struct arena *a, const Skep__B
                                   &(struct rollback_choice){ .number = run->revision }, tx, e);
 }
 
-/* Gives the stack its revision in a transaction of its own. Returns whether the start must wait. */
+/* Gives the stack its revision in a transaction of its own, which also strikes it from the run.
+ * Returns whether the start must wait. */
 static bool return_to_revision(struct pass *p)
 {
-    Skep__BackupStep *step;
     struct err e = { 0 };
 
     if (p->run->revision == 0 || p->run->error[0] != '\0' || is_given_up(p, p->run->steps[0]))
@@ -656,10 +663,35 @@ static bool return_to_revision(struct pass *p)
         return true;
     }
     store_tx_clear(p->tx);
-    p->run->error = arena_printf(p->arena, "the services stay stopped: %s", e.message);
-    for (size_t at = 0; (step = next_step(p, ACTION(START), &at)) != NULL;)
-        fail(step, p->run->error);
+    p->run->error =
+        arena_printf(p->arena, "the data is back, but the services stay stopped: %s", e.message);
     return false;
+}
+
+/* Ends the stopped services' rollbacks, and their ways back: a rollback that waits or fails would
+ * start the version that it leaves. Returns whether the start must wait. */
+static bool forget_left_versions(struct pass *p)
+{
+    bool any = false;
+
+    EACH_OBJECT (Skep__Service, old, p->env->store, SKEP__KIND__KIND_SERVICE) {
+        if (p->run->revision != 0 || !is_rolled_back(p, old) || store_tx_full(p->tx) ||
+            old->run_state != SKEP__RUN_STATE__RUN_STOPPED ||
+            (old->previous_spec == NULL && old->rolled_back_version == 0))
+            continue;
+        Skep__UpdateStatus status = SKEP__UPDATE_STATUS__INIT;
+        Skep__Service service = *old;
+
+        status.state = SKEP__UPDATE_STATUS__STATE__COMPLETED;
+        status.message = (char *)"rolled back with its data";
+        status.started_at = status.completed_at = p->env->wall_ns;
+        service.update_status = old->update_status != NULL ? &status : NULL;
+        service.previous_spec = service.replaced_spec = NULL;
+        service.previous_spec_version = service.rolled_back_version = 0;
+        store_tx_update(p->tx, &service.base, old->meta->version, 0);
+        any = true;
+    }
+    return any;
 }
 
 static void finish(struct pass *p)
@@ -668,7 +700,7 @@ static void finish(struct pass *p)
     if (restore_hostnames(p->env->store, p->arena, p->run, p->tx))
         return;
     settle_data(p);
-    if (return_to_revision(p))
+    if (return_to_revision(p) || forget_left_versions(p))
         return;
     start_services(p);
     if (!has_open(p, ACTION(DISCARD)) && !has_open(p, ACTION(START)) && record_leftovers(p))

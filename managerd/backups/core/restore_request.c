@@ -481,27 +481,27 @@ static int plan_data(const struct core_env *env, struct arena *a, const struct r
     return 0;
 }
 
-int restore_plan_request(const struct core_env *env, struct arena *a, const struct restore_query *q,
+static int plan_rollback(const struct core_env *env, struct arena *a, const struct restore_query *q,
                          Skep__BackupRun **ret_run, struct err *e)
 {
     Skep__BackupRestoreRequest req = *q->request;
-    const Skep__History *h = revisions_of_stack(env->store, req.stack);
-    const Skep__HistoryEntry *next = revisions_backup_of(h, req.revision);
+    const Skep__HistoryEntry *next =
+        revisions_backup_of(revisions_of_stack(env->store, req.stack), req.revision);
     char time[TEXT_TIME_MAX], age[TEXT_SHORT_MAX];
     Skep__BackupRun *run = NULL;
 
-    if (req.revision == 0)
-        return plan_data(env, a, q, ret_run, e);
     if (next == NULL || req.as_volume[0] != '\0')
         return err_set(e, ERR_NOT_FOUND,
-                       "that revision ended without a backup; see 'ctl backup ls'");
+                       "the release after that revision made no backup; roll back without "
+                       "--with-data, and see 'ctl backup restore --help'");
     req.run_id = next->backup_id;
     int rc = plan_data(env, a, &(struct restore_query){ &req, q->catalog, q->confirmed }, &run, e);
 
     if (run == NULL)
         return rc;
-    if (run->n_gaps > 0)
-        return err_set(e, ERR_NOT_FOUND, "%s: %s", run->gaps[0]->item->name, run->gaps[0]->reason);
+    if (run->n_gaps > 0) /* the former version would start on some of the newer data */
+        return err_set(e, ERR_NOT_FOUND, "cannot restore %.64s: %s", run->gaps[0]->item->name,
+                       run->gaps[0]->reason);
     struct store_tx *trial = store_tx_new();
     const int64_t at = run->steps[0]->snapshot->taken_at;
 
@@ -509,11 +509,22 @@ int restore_plan_request(const struct core_env *env, struct arena *a, const stru
     run->revision = req.revision;
     rc = restore_roll_back(env, a, run, trial, e);
     store_tx_free(trial);
+    if (rc < 0)
+        return rc;
     LIST_ADD(a, run->n_notes, run->notes,
              arena_printf(a,
-                          "This gives up all writes since %.19sZ (%s ago). The present data is set "
-                          "aside, and 'ctl volume failover VOLUME --from ID' brings it back.",
-                          text_format_time(time, at), text_format_age(age, env->wall_ns - at)));
-    *ret_run = rc == 0 ? run : NULL;
-    return rc;
+                          "This gives up all writes since %s (%s ago). The present data is set "
+                          "aside: 'ctl volume failover VOLUME --from ID' brings a volume's back, "
+                          "and a folder's stays beside it.",
+                          text_format_time(time, at - at % TEXT_NS_PER_S),
+                          text_format_age(age, env->wall_ns - at)));
+    *ret_run = run;
+    return 0;
+}
+
+int restore_plan_request(const struct core_env *env, struct arena *a, const struct restore_query *q,
+                         Skep__BackupRun **ret_run, struct err *e)
+{
+    return q->request->revision != 0 ? plan_rollback(env, a, q, ret_run, e)
+                                     : plan_data(env, a, q, ret_run, e);
 }

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "common/message.h"
+#include "managerd/model/restores.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/store/each.h"
 #include "managerd/store/revisions.h"
@@ -53,6 +54,9 @@ static void look_at(struct releases *r, const struct core_env *env, const Skep__
         l.release = NULL;
     else if (h->changed != p->seen_changed)
         release_follow_history(&l, p->seen_number);
+    /* A later verdict could deploy the release again, on the data from before it. */
+    if (release_is_open(l.release) && restore_has_stopped_stack(env->store, p->name))
+        release_abandon(&l, "an operator rolled the project back with its data");
     if (h != NULL && release_is_open(l.release)) {
         /* This leader's clock may be behind that of the one that began the release. */
         l.release->started_at = MIN(l.release->started_at, env->wall_ns);

@@ -345,7 +345,7 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryEnt
 {
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     Skep__ServiceCreateRequest create = SKEP__SERVICE_CREATE_REQUEST__INIT;
-    struct rollback_part part = { .stack = b->stack };
+    struct rollback_part part = { .stack = b->stack, .by_leader = b->choice != NULL };
     struct control_env env = *b->env;
     struct control_subject own = { 0 };
     const Skep__Service *holder = NULL;

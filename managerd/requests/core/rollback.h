@@ -10,7 +10,13 @@ struct rollback_part {
     const char *stack;
     const Skep__ServiceSpec *spec;
     const char *message; /* set if the leader takes a release back */
+    bool by_leader;
 };
+
+static inline bool rollback_is_leaders(const struct control_env *env)
+{
+    return env->rollback != NULL && env->rollback->by_leader;
+}
 
 struct rollback_choice {
     uint64_t number;

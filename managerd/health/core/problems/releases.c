@@ -96,19 +96,29 @@ static uint64_t find_served(const Skep__History *h)
 }
 
 /* It gives up writes, so it is never the problem's own command. */
-static void name_return_with_data(struct scan *s, Skep__Problem *p, const char *stack)
+void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const Skep__History *h = stack != NULL ? revisions_assemble(s->store, stack, &a) : NULL;
+    const char *stack = revisions_stack_name(service->spec);
+    const Skep__History *h = stack != NULL && s->offer_cost < OFFER_COST_MAX
+                                 ? revisions_assemble(s->store, stack, &a)
+                                 : NULL;
     const Skep__HistoryEntry *next = revisions_backup_of(h, find_served(h));
     char time[TEXT_TIME_MAX];
 
-    if (next != NULL)
-        scan_explain(
-            s, p,
-            "If the former version cannot use the present data, 'ctl stack rollback --to %" PRIu64
-            " --with-data %s' gives up all writes since the backup before %.19sZ",
-            find_served(h), shell_quote(&a, stack), text_format_time(time, next->created_at));
+    if (next == NULL)
+        return;
+    const Skep__BackupRun *run =
+        (const Skep__BackupRun *)store_get(s->store, SKEP__KIND__KIND_BACKUP_RUN, next->backup_id);
+
+    /* Only the last runs are stored, and the release's own time would understate the loss. */
+    scan_explain(s, p,
+                 "If the former version cannot use the present data, 'ctl stack rollback --to "
+                 "%" PRIu64 " --with-data %s' returns to both, and gives up all writes since %s",
+                 find_served(h), shell_quote(&a, stack),
+                 run != NULL
+                     ? text_format_time(time, run->started_at - run->started_at % TEXT_NS_PER_S)
+                     : arena_printf(&a, "the backup before revision %" PRIu64, next->number));
 }
 
 /* A stack goes back as a whole, unless that would also undo other releases. */
@@ -120,8 +130,6 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
     Skep__StackRollbackRequest all = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     Skep__ServiceUpdateRequest one = SKEP__SERVICE_UPDATE_REQUEST__INIT;
 
-    if (s->offer_cost < OFFER_COST_MAX)
-        name_return_with_data(s, p, revisions_stack_name(service->spec));
     if (good == NULL || s->offer_cost >= OFFER_COST_MAX)
         return;
     all.stack = (char *)revisions_stack_name(service->spec);

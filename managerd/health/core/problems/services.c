@@ -72,8 +72,11 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
     if (ways_out != NULL && cause->reason == REASON(VOLUME_UNAVAILABLE)) /* `why` lists them */
         p->explanation =
             arena_printf(s->arena, "%.*s.", (int)(ways_out - p->explanation), p->explanation);
-    if (code == PROBLEM_UPDATE_FAILED || code == PROBLEM_UPDATE_ROLLED_BACK)
+    if (code == PROBLEM_UPDATE_FAILED)
         offer_rollback(s, p, store_service(s->store, s->id));
+    if (code == PROBLEM_UPDATE_FAILED || code == PROBLEM_UPDATE_ROLLED_BACK ||
+        code == PROBLEM_UPDATE_BLOCKED)
+        name_return_with_data(s, p, store_service(s->store, s->id));
     scan_refer(s, p, "ctl why %s", s->name);
     p->started_at = cause->since_ns;
     return p;

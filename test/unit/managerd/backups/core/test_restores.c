@@ -4,8 +4,10 @@
 #include "common/model/level.h"
 #include "managerd/backups/core/restore.h"
 #include "managerd/model/protected.h"
+#include "managerd/model/release.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
+#include "managerd/store/revisions.h"
 #include "managerd/volumes/core/plan.h"
 #include "test/lib/catalog_of.h"
 #include "test/lib/fixture.h"
@@ -510,4 +512,98 @@ TEST(a_restore_leaves_a_mirror_only_when_its_hosts_are_removed)
     succeed(ALL);
     ck_assert_str_eq(volume_first_named(f.s, "data")->holder->node_id, "n1");
     ck_assert_str_eq(volume_first_named(f.s, "data")->mirror_id, "");
+}
+
+/* ---- a rollback with data ---- */
+
+#define WORKER "worker0000000000000000000"
+
+static void release(const char *name, const char *image)
+{
+    Skep__Service *service = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, name);
+
+    service->previous_spec = store_service(f.s, name)->spec;
+    spec_set_all(&service->base, &f.arena,
+                 arena_printf(&f.arena,
+                              "spec.annotations.labels[0].key=com.docker.stack.namespace "
+                              "spec.annotations.labels[0].value=shop spec.task.container.image=%s",
+                              image));
+    store_tx_update(f.tx, &service->base, 0, 0);
+}
+
+/* Revision 1 has the image "old". The worker has no data of its own. */
+static void begin_rollback(void)
+{
+    store_tx_raise(f.tx, LEVEL_8);
+    add(fixture_service(&f, WORKER, "worker", 1), "waits_by_default=true");
+    release("db", "old");
+    release(WORKER, "old");
+    ck_assert_msg(fixture_apply(&f, NULL, NULL) == 0, "%s", f.e.message);
+    store_tx_backup(f.tx, "run2");
+    release(WORKER, "new");
+    ck_assert_msg(fixture_apply(&f, NULL, NULL) == 0, "%s", f.e.message);
+    ck_assert_int_eq(plan("stack=shop revision=2"), -ERR_NOT_FOUND);
+    ck_assert_msg(plan("stack=shop revision=1") == 0, "%s", f.e.message);
+    ck_assert_int_eq(fixture_add(&f, run), 0);
+    run = fixture_edit(&f, SKEP__KIND__KIND_BACKUP_RUN, run->id);
+    advance();
+}
+
+static void finish_rollback(void)
+{
+    for (int i = 0; i < ALL && run->ended_at == 0; i++) {
+        if (!end_job(ACTION(FETCH), STATE(DONE)) && !end_task("db") &&
+            !end_job(ACTION(ACTIVATE), STATE(DONE)) && !end_job(ACTION(DISCARD), STATE(DONE)))
+            advance();
+    }
+    ck_assert_int_ne(run->ended_at, 0);
+}
+
+static bool has_image(const char *name, const char *image)
+{
+    return strcmp(store_service(f.s, name)->spec->task->container->image, image) == 0;
+}
+
+TEST(a_rollback_stops_the_whole_stack_and_leaves_no_way_to_the_new_version)
+{
+    begin_rollback();
+    ck_assert_int_lt(restore_check_stack(f.s, store_service(f.s, WORKER)->spec, &f.e), 0);
+    ck_assert(!is_stopped(WORKER) && !restore_has_stopped_stack(f.s, "shop"));
+    succeed(FETCHED);
+    ck_assert(is_stopped(WORKER) && restore_has_stopped_stack(f.s, "shop"));
+    finish_rollback();
+    const Skep__Service *worker = store_service(f.s, WORKER);
+
+    ck_assert(!is_stopped(WORKER) && has_image(WORKER, "old") && is_new("data"));
+    ck_assert(worker->previous_spec == NULL && !release_is_pending(worker));
+    ck_assert_int_eq(restore_check_stack(f.s, worker->spec, &f.e), 0);
+}
+
+TEST_LOOP(a_cancelled_rollback_leaves_code_and_data_together, 0, HALF_ACTIVATED + 1)
+{
+    begin_rollback();
+    succeed(_i);
+    run->cancelled = true;
+    advance();
+    finish_rollback();
+    ck_assert(!is_stopped("db") && !is_stopped(WORKER) && is_new("data") == (_i >= STOPPED));
+    ck_assert(has_image(WORKER, _i >= STOPPED ? "old" : "new"));
+}
+
+TEST(a_rollback_that_replaces_half_of_the_data_starts_nothing)
+{
+    begin_rollback();
+    succeed(HALF_ACTIVATED);
+    ck_assert(end_job(ACTION(ACTIVATE), STATE(FAILED)));
+    finish_rollback();
+    ck_assert(is_stopped("db") && is_stopped(WORKER) && !may_start_db());
+}
+
+TEST(a_rollback_that_has_lost_its_revision_starts_nothing)
+{
+    begin_rollback();
+    run->revision = 99;
+    finish_rollback();
+    ck_assert(is_new("data") && is_stopped("db") && is_stopped(WORKER) && !may_start_db());
+    ck_assert_str_ne(run->error, "");
 }

@@ -34,6 +34,14 @@ TEST(the_last_day_stays_whole_and_the_rest_goes_with_its_manifests)
     ck_assert_uint_eq(shelf.stored.count, 4);
 }
 
+TEST(the_backup_of_a_revision_stays)
+{
+    for (int week = 0; week < 3; week++)
+        shelf_back_up(week * WEEK, WITH_DB("m"));
+    shelf_prune("last=1", SHELF_NAMES("state", "db", "run-0001"));
+    ck_assert_str_eq(shelf_list(), "3:db 3:state 1:db 1:state");
+}
+
 TEST(frequent_backups_of_one_item_do_not_use_up_the_counts_of_another)
 {
     shelf_back_up(0, WITH_DB("m"));
