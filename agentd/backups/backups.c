@@ -108,9 +108,9 @@ static void thread_main(void *arg, struct job *self)
         job->engine_paths = &t->engine_paths;
     if (uploads)
         backup_upload(t->first);
-    else if (t->first->spec->step->action == ACTION(TEST) && t->first->spec->n_commands == 1)
-        backup_end(t->first, backup_run_command(t->first, t->first->spec->commands[0], NULL, &e),
-                   &e);
+    else if (t->first->spec->step->action == ACTION(TEST) ||
+             t->first->spec->step->action == ACTION(LOGS))
+        backup_end(t->first, backup_examine_copy(t->first, &e), &e);
     else
         backup_end(t->first, backup_restore(t->first, &e), &e);
 }

@@ -10,7 +10,9 @@
 #include "agentd/engine/docker/json.h"
 #include "agentd/volumes/pause/freezer.h"
 #include "common/clock.h"
+#include "common/message.h"
 #include "common/text.h"
+#include "common/utf8.h"
 
 /* A file in the run folder with the container and the exec of the one command that may run. */
 #define RECORD "backup-command"
@@ -251,4 +253,42 @@ int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
     return rc < 0
                ? err_wrap(e, rc, "the backup-%s command failed", output != NULL ? "dump" : "before")
                : 0;
+}
+
+/* Without a terminal each line has a header, whose first byte is the number of its stream. */
+static int read_log(struct backup_job *job, const char *container, struct err *e)
+{
+    enum { STREAM_MAX = 2, LINES_MAX = 10, LINE_BYTES_MAX = 200 };
+    CLEANUP_BUF struct buf answer = BUF_INIT(ENGINE_BODY_BYTES_MAX);
+    Skep__BackupJobStatus *status = &job->status;
+    const struct engine_client_request call = {
+        .method = "GET",
+        .path = arena_printf(&job->arena, "/containers/%s/logs?stdout=1&stderr=1&tail=%d",
+                             container, LINES_MAX),
+        .answer = &answer
+    };
+    int rc = backup_call_engine(job, call, e);
+
+    for (size_t at = 0; rc == 0 && at < answer.size && status->n_log_lines < LINES_MAX;) {
+        if ((uint8_t)buf_str(&answer)[at] <= STREAM_MAX)
+            at = MIN(at + HEADER_BYTES, answer.size);
+        const char *line = buf_str(&answer) + at;
+        const size_t size = strcspn(line, "\n");
+        char *text =
+            arena_printf(&job->arena, "%.*s", (int)MIN(size, (size_t)LINE_BYTES_MAX), line);
+
+        utf8_clean(text);
+        LIST_ADD(&job->arena, status->n_log_lines, status->log_lines, text);
+        at += size + (line[size] == '\n' || size == 0);
+    }
+    return rc;
+}
+
+int backup_examine_copy(struct backup_job *job, struct err *e)
+{
+    if (job->spec->n_commands != 1 || !container_id_valid(job->spec->commands[0]->key))
+        return err_set(e, ERR_UNAVAILABLE, "its check needs a running container");
+    return job->spec->step->action == SKEP__BACKUP_STEP__ACTION__LOGS
+               ? read_log(job, job->spec->commands[0]->key, e)
+               : backup_run_command(job, job->spec->commands[0], NULL, e);
 }

@@ -62,6 +62,8 @@ int backup_cancel_fd(const struct backup_job *job);
 /* Runs an entry of the job's commands. Only a dump has an output. */
 int backup_run_command(struct backup_job *job, const Skep__KeyValue *command,
                        struct backup_spool *output, struct err *e) MUST_CHECK;
+/* Runs the check of a drill, or reads the last log lines of a container of its copy. */
+int backup_examine_copy(struct backup_job *job, struct err *e) MUST_CHECK;
 /* Ends the command that was running when the agent was killed. */
 void backup_stop_former_command(struct backup_job *job);
 /* Uploads the snapshot in the job's status, and gives it its id. */

@@ -105,7 +105,8 @@ static void check_settings(struct compose *c, const struct value *settings, cons
             check_headers(c, m, here);
         if (strcmp(m->key, "schedule") == 0)
             check_schedule(c, m, here, m->value->text);
-        if (strcmp(m->key, "backup_schedule") == 0 || strcmp(m->key, "backup") == 0)
+        if (strcmp(m->key, "backup_schedule") == 0 || strcmp(m->key, "backup") == 0 ||
+            strcmp(m->key, "backup_drill") == 0)
             check_backup_schedule(c, m, here, m->value->text);
         if (strcmp(m->key, "backup_volume") != 0)
             continue;

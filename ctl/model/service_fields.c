@@ -618,7 +618,8 @@ const struct field backup_fields[] = {
                       "Remove the backup schedule of a volume or folder by its name")),
     FIELD("Check", "check", .x_skep = "backup_check", .pretty = " Check:\t\t", .flag.value_name = "command",
           OPTION("backup-check", FLAG_STRING, "Shell command that must succeed in the copy that a drill starts")),
-    FIELD("Drill", "drill"),
+    FIELD("Drill", "drill", .x_skep = "backup_drill", .pretty = " Drill:\t\t", .flag.value_name = "cron",
+          OPTION("backup-drill", FLAG_STRING, "When a drill starts the service's stack on its backup (\"\" for never)")),
     { 0 },
 };
 

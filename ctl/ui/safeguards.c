@@ -2,14 +2,20 @@
 #include <string.h>
 
 #include "ctl/client/role.h"
+#include "ctl/ops/drill.h"
 #include "ctl/ops/routes.h"
 #include "ctl/ui/service_handlers.h"
 #include "ctl/ui/text.h"
 
 static json_t *repository_json(const Skep__BackupRepository *b, const char *stack)
 {
-    json_t *items = json_array();
+    CLEANUP_ARENA struct arena a = { 0 };
+    json_t *items = json_array(), *drills = json_array();
 
+    for (size_t i = 0; i < b->n_drills; i++) {
+        if (strcmp(b->drills[i]->stack, stack) == 0)
+            (void)json_array_append_new(drills, ui_text(drill_text(&a, b->drills[i])));
+    }
     for (size_t i = 0; i < b->n_records; i++) {
         const Skep__BackupRecord *r = b->records[i];
 
@@ -20,8 +26,9 @@ static json_t *repository_json(const Skep__BackupRepository *b, const char *stac
                              ui_text(r->item->name), "at", ui_time(r->succeeded_at), "checkedAt",
                              ui_time(r->checked_at), "error", ui_text(r->error)));
     }
-    return json_pack("{sssbso}", "repository", "set", "scheduled",
-                     !b->rehearsal && strcmp(b->schedule, "off") != 0, "items", items);
+    return json_pack("{sssbsoso}", "repository", "set", "scheduled",
+                     !b->rehearsal && strcmp(b->schedule, "off") != 0, "items", items, "drills",
+                     drills);
 }
 
 int ui_backups(struct api_request *r, struct api_answer *a, struct err *e)

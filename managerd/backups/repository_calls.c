@@ -108,7 +108,7 @@ static int adopt_access(const struct change *c, Skep__BackupRepository *r, struc
                        "anew with --repository",
                        r->access->repository);
     /* The new repository has none of the snapshots that the records name. */
-    r->n_records = 0;
+    r->n_records = r->n_drills = 0;
     r->error = r->check_error = (char *)protobuf_c_empty_string;
     r->checked_at = 0;
     r->configured_at = replica_env(calls_of(c->in)->replica).wall_ns;

@@ -179,9 +179,8 @@ int backup_check_spec(Skep__ServiceSpec *spec, struct err *e)
                        VOLUMES_MAX);
     int rc = check_schedule(b->schedule, e);
 
-    if (b->drill[0] != '\0')
-        return err_set(e, ERR_UNSUPPORTED,
-                       "backup: drills have no schedule; run 'ctl backup drill'");
+    if (rc == 0)
+        rc = check_schedule(b->drill, e);
     for (size_t i = 0; rc == 0 && i < b->n_volumes; i++) {
         const char *equals = strrchr(b->volumes[i], '=');
 

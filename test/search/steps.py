@@ -328,14 +328,27 @@ class Steps:
         """Each application's check looks for entries. A deep health check cannot pass without the outside."""
         if self.deployed.check == 'deep' or not self.wait(30, self.visitors.acknowledged):
             return
-        self.do_backup()
+        if self.do_backup():
+            return
         result = self.ctl('backup', 'drill', self.name)
-        if result.status != 0 or 'Left out' in result.text or 'Run the check' not in result.text:
-            self.fail('data', f'the drill has not passed with all services and their check: {result.last_line}')
-        for kind in ('service', 'volume', 'network', 'secret', 'config'):
-            if any(row['Name'].startswith('drill-') for row in self.laptop.ask(kind, 'ls')):
-                self.fail('promises', f'the drill has left a {kind} behind')
+        # Beside a second action it may give way, or its client may be lost. It must not blame the backup.
+        if result.status != 0 and (self.scene.is_alone or re.search(r'the drill \w+ failed', result.text)):
+            self.fail('data', f'the drill has not passed: {result.last_line}')
+        if result.status == 0 and ('Left out' in result.text or 'Run the check' not in result.text):
+            self.fail('data', f'the drill has passed without a service or its check: {result.last_line}')
+        if self.scene.is_alone:
+            self.find_drill_remains(0)
+        else:  # after its host is back
+            self.scene.mends.insert(0, lambda: self.find_drill_remains(120))
         self.scene.is_safe = True
+
+    def find_drill_remains(self, seconds):
+        def remains():
+            return [row['Name'] for kind in ('service', 'volume', 'network', 'secret', 'config')
+                    for row in self.laptop.ask(kind, 'ls') if row['Name'].startswith('drill-')]
+
+        self.wait(seconds, lambda: not remains())
+        self.fail('promises', (names := remains()) and f'the drill has left {names} behind')
 
     # ---- data ----
 

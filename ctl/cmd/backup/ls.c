@@ -3,6 +3,7 @@
 
 #include "common/text_list.h"
 #include "ctl/cmd/backup/backup.h"
+#include "ctl/ops/drill.h"
 #include "ctl/show/output.h"
 #include "ctl/show/terminal.h"
 
@@ -146,12 +147,32 @@ static void print_former(struct ctl *c, const Skep__BackupSnapshot *s)
                                                 s->item->name)));
 }
 
+static void print_drills(struct ctl *c)
+{
+    struct objects found = { 0 };
+    struct err e = { 0 };
+
+    if (object_list(ctl_context(c), SKEP__KIND__KIND_BACKUP_REPOSITORY, NULL, &found, &e) < 0)
+        (void)fprintf(c->err, "The results of drills are not known: %s\n", e.message);
+    const Skep__BackupRepository *r = found.count > 0 ? found.items[0]->backup_repository : NULL;
+
+    for (size_t i = 0; r != NULL && i < r->n_drills; i++) {
+        const Skep__BackupDrill *d = r->drills[i];
+
+        if (flags_arg_count(c->flags) == 0 || strcmp(flags_arg(c->flags, 0), d->stack) == 0)
+            (void)fprintf(c->err, "%s: %s.\n", terminal_line(&c->arena, d->stack),
+                          terminal_line(&c->arena, drill_text(&c->arena, d)));
+    }
+}
+
 /* These go to the standard error, so that a script reads only the table. */
 static void print_footnotes(struct ctl *c, const Skep__BackupListResponse *list, bool is_own)
 {
     if (flags_bool(c->flags, "quiet") || flags_given(c->flags, "format"))
         return;
     backup_print_gaps(&c->arena, c->err, list->gaps, list->n_gaps, "Not backed up:");
+    if (is_own)
+        print_drills(c);
     for (size_t i = 0; i < list->n_snapshots; i++) {
         const Skep__BackupSnapshot *s = list->snapshots[i];
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "ctl/cmd/backup/backup.h"
+#include "ctl/ops/drill.h"
 #include "ctl/show/terminal.h"
 #include "ctl/watch/watch.h"
 
@@ -81,6 +82,7 @@ static const char *step_text(const struct follower *f, struct arena *a,
         [ACTION(DISCARD)] = "Remove the temporary files of",
         [ACTION(AWAIT)] = "Start the copy of",
         [ACTION(TEST)] = "Run the check of",
+        [ACTION(LOGS)] = "Read the log of",
         [ACTION(REMOVE)] = "Remove the copy of",
     };
     const Skep__Node *node = objects_node(&f->nodes, step->node_id);
@@ -172,6 +174,14 @@ static int conclude(struct ctl *c, const Skep__BackupRun *run)
             error = run->steps[i]->error;
     }
     print_gaps(c, run);
+    for (size_t i = 0; run->drill != NULL && i < run->drill->n_log_lines; i++)
+        (void)fprintf(c->out, "%s | %s\n", terminal_line(&c->arena, run->drill->service),
+                      terminal_line(&c->arena, run->drill->log_lines[i]));
+    if (run->drill != NULL && run->drill->outcome == SKEP__BACKUP_DRILL__OUTCOME__PASSED) {
+        (void)fprintf(c->out, "The drill %s has passed: %s.\n", id,
+                      terminal_line(&c->arena, drill_text(&c->arena, run->drill)));
+        return 0;
+    }
     if (run->drill != NULL && run->drill->outcome == SKEP__BACKUP_DRILL__OUTCOME__UNTRIED)
         return ctl_fail(c, "the drill says nothing about the backup: %s",
                         terminal_line(&c->arena, run->error));

@@ -235,8 +235,7 @@ const struct cmd command_backup_drill = {
     .summary = "Show that a project or stack starts on its backup",
     .details = "An isolated copy starts on the backup, must become healthy and pass its checks, and is removed. The command "
                "waits, also through a change of leader, and exits with 1 unless the drill has passed. Ctrl-C leaves it going.",
-    OPTIONS(STR("at", 0, "date|id", NULL, "Use the newest backup up to this date or time, or the one with this ID", NULL),
-            FLAG_RUN_DETACH),
+    OPTIONS(FLAG_BACKUP_AT, FLAG_RUN_DETACH),
 };
 
 const struct cmd command_backup_restore = {

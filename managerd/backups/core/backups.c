@@ -42,12 +42,35 @@ static void advance_run(struct backup_pass *p, const Skep__BackupRun *stored)
         store_tx_update(p->tx, &p->run->base, stored->meta->version, 0);
 }
 
+static bool is_drilling(const struct store *s)
+{
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
+        if (run->drill != NULL && run->ended_at == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a drill is under way or has left something. */
+static bool advance_drills(struct backup_pass p)
+{
+    bool found = false;
+
+    EACH_OBJECT (Skep__BackupRun, run, p.env->store, SKEP__KIND__KIND_BACKUP_RUN) {
+        if (run->drill == NULL || (run->ended_at != 0 && !drill_has_remains(p.env->store, run)))
+            continue;
+        found = true;
+        if (store_tx_action_count(p.tx) == 0)
+            advance_run(&p, run);
+    }
+    return found;
+}
+
 /* Returns the time until the next look. */
 static uint64_t look(struct backup_pass *p)
 {
     const struct store *s = p->env->store;
     int64_t wait_ms = LOOK_MS;
-    bool drills = false;
 
     backup_records_load(p);
     /* One run changes per transaction, because two may want to change the same volume. */
@@ -56,25 +79,26 @@ static uint64_t look(struct backup_pass *p)
             store_tx_action_count(p->tx) == 0)
             advance_run(p, run);
     }
-    /* A drill comes last, and keeps no other run from starting. */
-    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
-        struct backup_pass own = *p;
-
-        if (run->drill == NULL || (run->ended_at != 0 && !drill_has_remains(s, run)))
-            continue;
-        drills = true;
-        if (store_tx_action_count(p->tx) == 0)
-            advance_run(&own, run);
-    }
     forget_old_runs(p);
     if (p->repository == NULL)
-        return p->run != NULL || drills ? LOOK_MS : CORE_NEVER;
+        return advance_drills(*p) || p->run != NULL ? LOOK_MS : CORE_NEVER;
     if (p->run == NULL) {
         wait_ms = (backup_start_due(p) - p->env->wall_ns) / TEXT_NS_PER_MS + 1;
         if (p->run != NULL) {
             backup_store_new_run(p);
             return LOOK_MS;
         }
+    }
+    /* Drills come last, so that they keep no other run from starting. */
+    const bool drills = advance_drills(*p);
+    const char *due = drill_records_due(p);
+
+    if (due != NULL && !is_drilling(s) && restore_under_way(s) == NULL &&
+        !p->repository->rehearsal) {
+        backup_new_drill(p, due, "", 0);
+        p->run->scheduled = true;
+        backup_store_new_run(p);
+        return LOOK_MS;
     }
     if (!message_equal(&p->repository->base, &backup_repository(s)->base))
         store_tx_update(p->tx, &p->repository->base, p->repository->meta->version, 0);
@@ -94,7 +118,7 @@ static uint64_t core_run(void *core, const struct core_env *env, struct store_tx
     uint64_t wait_ms = look(&p);
 
     b->due = false;
-    b->restoring = restore_under_way(env->store) != NULL;
+    b->restoring = restore_under_way(env->store) != NULL || is_drilling(env->store);
     b->looked_ms = env->now_ms;
     b->wake_ms = wait_ms == CORE_NEVER ? CORE_NEVER : env->now_ms + wait_ms;
     return b->wake_ms;

@@ -1,20 +1,25 @@
 /* Takes a drill through its phases, which follow from the stored steps and the verdict. Its steps
  * are PREPARE, those of a restore, an AWAIT for each service of the copy, a TEST for each check,
- * and REMOVE, whose service_ids list all that the drill creates, by id or as a volume's name. */
+ * and REMOVE, whose service_ids list all that the drill creates, by id or as a volume's name. A
+ * failed service adds LOGS, whose group is the container to read. */
 #include "managerd/backups/core/internal.h"
 
 #include "common/assert.h"
 #include "common/model/node.h"
 #include "common/model/task.h"
+#include "common/utf8.h"
 #include "managerd/model/discard.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/each.h"
 
 #define DRILL_STEADY_NS (10 * TEXT_NS_PER_S) /* for a service without a health or ready check */
+#define DRILL_GRACE_NS (45 * TEXT_NS_PER_S)  /* to recover once the other services have started */
 #define DRILL_STEP_NS (HOUR_NS / 4)          /* for a start, a check or the removal */
 
-enum phase { CHOOSING, RESTORING, TRYING, REMOVING };
+enum { LOG_LINES_MAX = 5, LOG_LINE_BYTES_MAX = 120 }; /* they must fit into a problem */
+enum phase { CHOOSING, RESTORING, TRYING, READING_LOGS, REMOVING };
 
 #define EACH_STEP(step, run)                                                                       \
     for (Skep__BackupStep **at_ = (run)->steps, *(step) = NULL;                                    \
@@ -36,7 +41,9 @@ static enum phase phase_of(const Skep__BackupRun *run)
         return CHOOSING;
     if (find_step(run, ACTION(DISCARD), true) != NULL) /* the last steps of a restore */
         return RESTORING;
-    return run->drill->outcome == DRILL_OUTCOME(UNKNOWN) ? TRYING : REMOVING;
+    if (run->drill->outcome == DRILL_OUTCOME(UNKNOWN))
+        return TRYING;
+    return find_step(run, ACTION(LOGS), true) != NULL ? READING_LOGS : REMOVING;
 }
 
 static void begin(const struct backup_pass *p, Skep__BackupStep *step)
@@ -56,6 +63,7 @@ void drill_decide(struct backup_pass *p, Skep__BackupDrill__Outcome outcome, con
         return;
     p->run->drill->outcome = outcome;
     p->run->drill->error = (char *)error;
+    p->run->drill->ended_at = p->env->wall_ns;
     EACH_STEP (step, p->run) {
         if (backup_step_is_open(step) &&
             (step->action == ACTION(PREPARE) || step->action == ACTION(AWAIT) ||
@@ -69,13 +77,15 @@ static void give_way(struct backup_pass *p)
     const struct store *s = p->env->store;
     const Skep__BackupStep *removal = find_step(p->run, ACTION(REMOVE), false);
 
-    if (p->run->cancelled || p->repository == NULL ||
-        has_taken(p, p->run->started_at, 12 * HOUR_NS))
-        drill_decide(p, DRILL_OUTCOME(UNTRIED), "it was cancelled, or took over 12 hours");
-    if (restore_under_way(s) != NULL ||
-        (removal != NULL && !drill_has_room(p->env, store_node(s, removal->node_id), 0)))
+    if (p->run->cancelled || p->repository == NULL)
+        drill_decide(p, DRILL_OUTCOME(UNTRIED), "it was cancelled");
+    else if (has_taken(p, p->run->started_at, 12 * HOUR_NS))
+        drill_decide(p, DRILL_OUTCOME(UNTRIED), "it took over 12 hours");
+    else if (restore_under_way(s) != NULL)
+        drill_decide(p, DRILL_OUTCOME(UNTRIED), "it gave way to a restore");
+    else if (removal != NULL && !drill_has_room(p->env, store_node(s, removal->node_id), 0))
         drill_decide(p, DRILL_OUTCOME(UNTRIED),
-                     "it gave way to a restore, or lost its node or its room");
+                     "it gave way, because its node is down, drained or short of room or memory");
 }
 
 static void restore(struct backup_pass *p)
@@ -114,6 +124,39 @@ static bool is_well(const struct backup_pass *p, const Skep__Service *service)
            (t->status->container->has_health_check || has_taken(p, t->running_at, DRILL_STEADY_NS));
 }
 
+static bool is_failing(const struct store *s, const Skep__Service *service, uint64_t ends)
+{
+    const Skep__Task *t = last_task(s, service, false), *ended = last_task(s, service, true);
+
+    return (ended != NULL && ended->attempt >= ends) || (t != NULL && t->status->unhealthy);
+}
+
+/* Without depends_on, a service may fail until another one has started. */
+static bool may_recover(const struct backup_pass *p, const Skep__BackupStep *failing)
+{
+    const struct store *s = p->env->store;
+
+    EACH_STEP (step, p->run) {
+        if (step->action == ACTION(AWAIT) && step->state == STATE(RUNNING) &&
+            !is_failing(s, store_service(s, step->service_ids[0]), 1))
+            return true;
+    }
+    return !has_taken(p, failing->started_at, DRILL_GRACE_NS);
+}
+
+static void accept_service(struct backup_pass *p, Skep__BackupStep *step, bool is_checked)
+{
+    Skep__BackupDrill *d = p->run->drill;
+
+    backup_step_enter_because(step, STEP_DONE, is_checked ? "" : "unchecked: it only kept running");
+    if (!is_checked)
+        restore_list_add(p->arena, &d->unchecked, &d->n_unchecked, step->snapshot->item->name);
+    EACH_STEP (other, p->run) {
+        if (other->action == ACTION(AWAIT) && other->state == STATE(RUNNING))
+            other->started_at = p->env->wall_ns; /* its grace begins anew */
+    }
+}
+
 /* Returns whether the service is well. One that has been may fail again. */
 static bool await_service(struct backup_pass *p, Skep__BackupStep *step, Skep__Service service)
 {
@@ -130,21 +173,20 @@ static bool await_service(struct backup_pass *p, Skep__BackupStep *step, Skep__S
         store_tx_update(p->tx, &service.base, service.meta->version, 0);
         begin(p, step);
     } else if (is_well(p, &service)) {
-        bool is_checked = task_completed(t) || t->status->container->has_health_check ||
-                          service.spec->task->container->ready_check != NULL ||
-                          service.spec->backup != NULL;
-
         if (step->state == STATE(RUNNING))
-            backup_step_enter_because(step, STEP_DONE,
-                                      is_checked ? "" : "unchecked: it only kept running");
+            accept_service(p, step,
+                           task_completed(t) || t->status->container->has_health_check ||
+                               service.spec->task->container->ready_check != NULL ||
+                               service.spec->backup != NULL);
         return true;
-    } else if (ended != NULL && ended->attempt >= 3) {
+    } else if ((is_failing(s, &service, 3) && !may_recover(p, step)) ||
+               has_taken(p, step->started_at, DRILL_STEP_NS)) {
         backup_step_enter_because(
             step, STEP_FAILED,
-            arena_printf(p->arena, "it keeps ending: %.200s", task_error(ended)));
-    } else if ((t != NULL && t->status->unhealthy) ||
-               has_taken(p, step->started_at, DRILL_STEP_NS)) {
-        backup_step_enter_because(step, STEP_FAILED, "it does not become healthy");
+            ended != NULL && ended->attempt >= 3
+                ? arena_printf(p->arena, "it keeps ending (%.200s)",
+                               task_completed(ended) ? "exit 0" : task_error(ended))
+                : "it does not become healthy");
     }
     return false;
 }
@@ -155,12 +197,13 @@ static void try_copy(struct backup_pass *p)
     bool are_well = true;
 
     EACH_STEP (step, p->run) {
-        const Skep__Service *service = step->action == ACTION(AWAIT)
-                                           ? store_service(p->env->store, step->service_ids[0])
-                                           : NULL;
+        if (step->action != ACTION(AWAIT) || step->state == STATE(SKIPPED))
+            continue;
+        const Skep__Service *service = store_service(p->env->store, step->service_ids[0]);
 
-        if (step->action == ACTION(AWAIT))
-            are_well &= service != NULL && await_service(p, step, *service);
+        if (service == NULL)
+            drill_decide(p, DRILL_OUTCOME(UNTRIED), "a service of its copy was removed");
+        are_well &= service != NULL && await_service(p, step, *service);
     }
     if (test == NULL && are_well)
         drill_decide(p, DRILL_OUTCOME(PASSED), "");
@@ -169,6 +212,63 @@ static void try_copy(struct backup_pass *p)
     else if (test != NULL && test->state == STATE(RUNNING) &&
              has_taken(p, test->started_at, DRILL_STEP_NS))
         backup_step_enter_because(test, STEP_FAILED, "its check has not ended");
+}
+
+/* A fetch takes no lock, so that it delays no backup. A prune may take its data away. */
+static bool has_met_prune(const struct backup_pass *p)
+{
+    EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
+        const Skep__BackupStep *prune = find_step(run, ACTION(PRUNE), false);
+
+        if (prune != NULL && prune->started_at != 0 &&
+            (run->ended_at == 0 || run->ended_at >= p->run->started_at))
+            return true;
+    }
+    return false;
+}
+
+/* Gives the verdict for a failed step. A task that never had a container has not met the data. */
+static void blame(struct backup_pass *p, const Skep__BackupStep *step)
+{
+    const struct store *s = p->env->store;
+    const bool of_service = step->action == ACTION(AWAIT) || step->action == ACTION(TEST);
+    const Skep__Service *service = of_service ? store_service(s, step->service_ids[0]) : NULL;
+    const Skep__Task *t = last_task(s, service, false);
+    char *name = step->snapshot->item->name;
+
+    if (t == NULL || !task_started(t))
+        t = last_task(s, service, true);
+    const bool has_run = t != NULL && t->status->container != NULL &&
+                         task_state(t) != SKEP__TASK_STATE__TASK_REJECTED;
+
+    drill_decide(p,
+                 has_run || (step->action == ACTION(FETCH) && !has_met_prune(p))
+                     ? DRILL_OUTCOME(FAILED)
+                     : DRILL_OUTCOME(UNTRIED),
+                 arena_printf(p->arena, "%s: %s", name, step->error));
+    if (!has_run)
+        return;
+    Skep__BackupStep *logs = drill_new_step(p->arena, ACTION(LOGS), name);
+
+    p->run->drill->service = name;
+    logs->node_id = step->node_id;
+    logs->group = t->status->container->container_id;
+    LIST_ADD(p->arena, p->run->n_steps, p->run->steps, logs);
+    begin(p, logs);
+}
+
+static void read_logs(struct backup_pass *p)
+{
+    Skep__BackupStep *step = p->run->steps[p->run->n_steps - 1];
+    const struct listed_job *job = backup_job_of(p->core, p->run, p->run->n_steps - 1);
+    Skep__BackupDrill *d = p->run->drill;
+    const size_t count = job != NULL && job->status != NULL ? job->status->n_log_lines : 0;
+
+    for (size_t i = count - MIN(count, (size_t)LOG_LINES_MAX); i < count; i++)
+        LIST_ADD(p->arena, d->n_log_lines, d->log_lines,
+                 utf8_clean_head(p->arena, job->status->log_lines[i], LOG_LINE_BYTES_MAX));
+    if (count > 0 || has_taken(p, step->started_at, DRILL_GRACE_NS))
+        backup_step_enter(step, count > 0 ? STEP_DONE : STEP_SKIPPED);
 }
 
 static const Skep__Kind created_kinds[] = { SKEP__KIND__KIND_SERVICE, SKEP__KIND__KIND_NETWORK,
@@ -270,6 +370,8 @@ static void remove_copy(struct backup_pass *p)
     } else {
         p->run->error = p->run->drill->error;
         p->run->ended_at = p->env->wall_ns;
+        if (p->repository != NULL)
+            drill_records_put(p, p->run->drill);
     }
 }
 
@@ -285,12 +387,16 @@ void drill_advance(struct backup_pass *p)
     give_way(p);
     const struct listed_job *job = backup_job_of(p->core, p->run, 0);
 
+    if (before == READING_LOGS)
+        read_logs(p);
     backup_take_results(p);
     p->run->n_interrupted_hosts = 0; /* a drill takes no lock */
     EACH_STEP (step, p->run) {
-        if (step->state == STATE(FAILED) && step->action != ACTION(DISCARD))
-            drill_decide(p, step == choice ? DRILL_OUTCOME(UNTRIED) : DRILL_OUTCOME(FAILED),
-                         arena_printf(p->arena, "%s: %s", step->snapshot->item->name, step->error));
+        if (step->state == STATE(FAILED) && step->action != ACTION(DISCARD) &&
+            p->run->drill->outcome == DRILL_OUTCOME(UNKNOWN)) {
+            blame(p, step);
+            break;
+        }
     }
     if (choice->state == STATE(WAITING))
         begin(p, choice);

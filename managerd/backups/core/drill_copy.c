@@ -2,6 +2,7 @@
  * copy has its own network, volumes, secrets and configs, so it holds nothing of production. */
 #include <string.h>
 
+#include "common/assert.h"
 #include "common/message.h"
 #include "common/model/compose_rules.h"
 #include "common/model/disk_reserve.h"
@@ -12,6 +13,7 @@
 #include "common/text_list.h"
 #include "common/text_match.h"
 #include "managerd/backups/core/finder.h"
+#include "managerd/backups/core/restore_planner.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/model/constraint.h"
 #include "managerd/model/control.h"
@@ -222,6 +224,8 @@ static void add_mounts(struct copy *c, struct member *m, bool only_checks)
         Skep__Mount *mount = from->mounts[i];
         const Skep__Volume *v = volume_first_named(c->s, mount->source);
 
+        if (same(mount->source, "/etc/localtime") || same(mount->source, "/etc/timezone"))
+            continue; /* the copy does without the host's time zone */
         if (mount->source[0] != '\0' &&
             (volume_uses_find(&uses, mount->source) == NULL || (v != NULL && v->remote)))
             m->unfit = arena_printf(c->a, "it mounts %.100s, which has no copy", mount->source);
@@ -277,14 +281,23 @@ bool drill_has_room(const struct core_env *env, const Skep__Node *node, uint64_t
 
     if (h == NULL || h->disk == NULL || h->usage == NULL || node->description->resources == NULL)
         return bytes == 0;
+    for (size_t i = 0; bytes == 0 && i < h->n_memory_kills; i++) {
+        const Skep__Service *victim = store_service(env->store, h->memory_kills[i]->service_id);
+
+        if (victim != NULL && drill_owns(env->store, object_name(&victim->base)))
+            return false;
+    }
     return h->disk->free_bytes >= bytes + disk_reserve_bytes(h->disk->size_bytes) &&
            h->usage->memory_bytes <
                (uint64_t)node->description->resources->memory_bytes / 10 * (bytes > 0 ? 7 : 9);
 }
 
-/* The disk must hold the data twice, so that a backup still has room for its copy. */
+/* The disk must hold the data twice, so that a backup still has room for its copy. No node
+ * may meet the constraints of all services, so the best meets most of them. */
 static const Skep__Node *choose_node(struct copy *c)
 {
+    const Skep__Node *best = NULL;
+    size_t most = 0;
     uint64_t bytes = 1;
 
     for (size_t i = 0; i < c->plan.part_count; i++)
@@ -292,14 +305,22 @@ static const Skep__Node *choose_node(struct copy *c)
     EACH_OBJECT (Skep__Node, node, c->s, SKEP__KIND__KIND_NODE) {
         bool fits = level_of_node(node) >= LEVEL_8 && node->description->engine != NULL &&
                     drill_has_room(c->p->env, node, bytes);
+        size_t score = 1;
 
-        for (size_t i = 0; i < c->count; i++)
-            fits = fits && node_platform_match(c->members[i].original.spec->task->placement, node);
-        if (fits)
-            return node;
+        for (size_t i = 0; fits && i < c->count; i++) {
+            const Skep__Placement *placement = c->members[i].original.spec->task->placement;
+
+            fits = c->members[i].unfit != NULL || node_platform_match(placement, node);
+            score += node_constraints_match(placement, node);
+        }
+        if (fits && score > most) {
+            best = node;
+            most = score;
+        }
     }
-    drill_decide(c->p, DRILL_OUTCOME(UNTRIED), "no node has room for the copy");
-    return NULL;
+    if (best == NULL)
+        drill_decide(c->p, DRILL_OUTCOME(UNTRIED), "no node has room for the copy");
+    return best;
 }
 
 static char *created(struct copy *c, struct id id)
@@ -308,7 +329,7 @@ static char *created(struct copy *c, struct id id)
     return c->removal->service_ids[c->removal->n_service_ids - 1];
 }
 
-static Skep__BackupStep *new_step(struct arena *a, Skep__BackupStep__Action action, char *name)
+Skep__BackupStep *drill_new_step(struct arena *a, Skep__BackupStep__Action action, char *name)
 {
     Skep__BackupStep *step = MESSAGE_NEW(a, backup_step);
 
@@ -380,7 +401,7 @@ static int create_service(struct copy *c, const struct member *m, char *network_
     store_tx_create(c->p->tx, &service.base);
     for (int i = 0; i <= (service.spec->backup != NULL); i++) {
         Skep__BackupStep *step =
-            new_step(c->a, i == 0 ? ACTION(AWAIT) : ACTION(TEST), from->annotations->name);
+            drill_new_step(c->a, i == 0 ? ACTION(AWAIT) : ACTION(TEST), from->annotations->name);
 
         step->node_id = tie->value;
         LIST_ADD(c->a, c->p->run->n_steps, c->p->run->steps, step);
@@ -417,18 +438,56 @@ static int create_objects(struct copy *c, struct err *e)
     return rc;
 }
 
+/* Volumes may have their own schedules, so this takes the newest backup that has most of the data.
+ */
+static struct restore_range choose_backup(const struct backup_pass *p, struct restore_range all)
+{
+    struct restore_range best = {};
+    size_t most = 0;
+
+    for (size_t i = 0; i < all.count;) {
+        struct restore_range one = { all.snapshots + i, 0 };
+        size_t score = 1;
+
+        for (; i < all.count && same(all.snapshots[i]->run_id, one.snapshots[0]->run_id); i++) {
+            const Skep__BackupItem *item = all.snapshots[i]->item;
+            const struct backup_item *present = backup_items_get(&p->all, item->path);
+
+            one.count++;
+            if (same(item->stack, p->run->drill->stack) && backup_item_is_files(item))
+                score = MAX(score, 2U) + (present != NULL && present->service_count > 0);
+        }
+        if (score > most) {
+            best = one;
+            most = score;
+        }
+    }
+    return best;
+}
+
+static void leave_out(struct copy *c, char *name, const char *why)
+{
+    Skep__BackupRun *run = c->p->run;
+
+    LIST_ADD(c->a, run->drill->n_left_out, run->drill->left_out, MESSAGE_NEW(c->a, key_value));
+    run->drill->left_out[run->drill->n_left_out - 1]->key = name;
+    LIST_ADD(c->a, run->n_notes, run->notes,
+             arena_printf(c->a, "Left out: %s, because %s.", name, why));
+}
+
 void drill_plan(struct backup_pass *p, struct restore_range range)
 {
     struct copy *c = ARENA_NEW(p->arena, struct copy);
     struct err e = { 0 };
     bool has_data = false;
 
-    *c = (struct copy){ .p = p, .a = p->arena, .s = p->env->store, .range = range };
+    *c = (struct copy){
+        .p = p, .a = p->arena, .s = p->env->store, .range = choose_backup(p, range)
+    };
+    ASSERT(c->range.count > 0);
+    p->run->drill->backup_id = c->range.snapshots[0]->run_id;
     EACH_OBJECT (Skep__Service, service, c->s, SKEP__KIND__KIND_SERVICE) {
-        const char *stack = compose_label(service->spec, STACK_LABEL);
-
-        if (stack == NULL || strcmp(stack, p->run->drill->stack) != 0 ||
-            compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) != NULL)
+        if (!drill_concerns(service, p->run->drill->stack))
             continue;
         if (c->count == SERVICES_MAX) {
             drill_decide(p, DRILL_OUTCOME(UNTRIED), "a drill takes at most 100 services");
@@ -442,15 +501,14 @@ void drill_plan(struct backup_pass *p, struct restore_range range)
         add_mounts(c, m, true);
     }
     leave_out_dependents(c);
-    c->removal = new_step(c->a, ACTION(REMOVE), p->run->drill->stack);
+    c->removal = drill_new_step(c->a, ACTION(REMOVE), p->run->drill->stack);
     for (struct member *m = c->members; m < c->members + c->count; m++) {
-        const char *name = object_name(&m->original.base);
+        char *name = m->original.spec->annotations->name;
 
         if (m->unfit == NULL)
             add_mounts(c, m, false);
         else
-            restore_list_add(c->a, &p->run->notes, &p->run->n_notes,
-                             arena_printf(c->a, "Left out: %s, because %s.", name, m->unfit));
+            leave_out(c, name, m->unfit);
         if (m->lacking != NULL)
             drill_decide(p, DRILL_OUTCOME(FAILED),
                          arena_printf(c->a, "the backup lacks %s of service %s", m->lacking, name));

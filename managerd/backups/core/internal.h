@@ -6,6 +6,7 @@
 
 #include "common/text.h"
 #include "managerd/backups/core/backups.h"
+#include "managerd/backups/core/drill_records.h"
 #include "managerd/backups/core/items.h"
 #include "managerd/backups/core/restore_data.h"
 #include "managerd/backups/core/states.h"
@@ -51,7 +52,7 @@ struct backups_core {
     struct listed_job *jobs;
     struct id *changed; /* nodes that have not been told of their jobs */
     size_t changed_count;
-    bool due, restoring;
+    bool due, restoring; /* a restore or a drill reacts to every event */
     uint64_t looked_ms, wake_ms;
 };
 
@@ -126,9 +127,8 @@ void backup_repeat_group(struct backup_pass *p, const char *group);
 /* Advances p->run, which is a backup or a check. */
 void backup_advance(struct backup_pass *p);
 
-/* ---- drill.c and drill_copy.c ---- */
+/* ---- drill.c, drill_copy.c and drill_records.c ---- */
 
-#define DRILL_OUTCOME(name) SKEP__BACKUP_DRILL__OUTCOME__##name
 /* Advances p->run. Of one that has ended, it removes what a host has reported since. */
 void drill_advance(struct backup_pass *p);
 bool drill_has_remains(const struct store *s, const Skep__BackupRun *run);
@@ -138,6 +138,12 @@ void drill_decide(struct backup_pass *p, Skep__BackupDrill__Outcome outcome, con
 void drill_plan(struct backup_pass *p, struct restore_range range);
 /* Tells whether the node takes tasks, and has free memory and room for so many bytes. */
 bool drill_has_room(const struct core_env *env, const Skep__Node *node, uint64_t bytes);
+/* Drops the records of stacks that are gone, and adds the drill unless it is NULL. */
+void drill_records_put(struct backup_pass *p, Skep__BackupDrill *drill);
+/* Brings the records up to date, and returns the stack whose drill has been due longest, or NULL.
+ */
+const char *drill_records_due(struct backup_pass *p);
+Skep__BackupStep *drill_new_step(struct arena *a, Skep__BackupStep__Action action, char *name);
 
 /* ---- manifest.c ---- */
 
@@ -150,6 +156,8 @@ Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *
 
 /* Sets p->run to a new run if one is due. Returns the time at which the next one is due. */
 int64_t backup_start_due(struct backup_pass *p);
+/* Sets p->run to a new drill. Its backup is chosen as in a request. */
+void backup_new_drill(struct backup_pass *p, const char *stack, const char *run_id, int64_t at_ns);
 void backup_store_new_run(const struct backup_pass *p);
 
 #endif

@@ -274,6 +274,10 @@ static void fill_for_node(struct arena *a, const struct store *s, const Skep__Ba
         job->commands[0]->key = t->status->container->container_id;
         job->commands[0]->value = tested->spec->backup->check;
     }
+    if (job->step->action == ACTION(LOGS)) {
+        LIST_ADD(a, job->n_commands, job->commands, MESSAGE_NEW(a, key_value));
+        job->commands[0]->key = job->step->group;
+    }
     if (job->step->action != ACTION(UPLOAD))
         return;
     const Skep__BackupRecord *record =

@@ -316,7 +316,8 @@ static void review_repetition(struct planner *p)
     const Skep__BackupRun *last = NULL;
 
     EACH_OBJECT (Skep__BackupRun, run, p->env->store, SKEP__KIND__KIND_BACKUP_RUN) {
-        if (run->type >= RUN(RESTORE) && (last == NULL || run->meta->version > last->meta->version))
+        if (run->type >= RUN(RESTORE) && run->drill == NULL &&
+            (last == NULL || run->meta->version > last->meta->version))
             last = run;
     }
     if (last != NULL && last->type == RUN(RECOVERY) && backup_run_state(last) == RUN_FAILED &&

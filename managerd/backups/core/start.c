@@ -239,20 +239,16 @@ static int choose_named(const struct backup_pass *p, const char *name, bool *cho
 }
 
 /* The snapshot of its first step says which backup the leader shall look for. */
-static int new_drill(struct backup_pass *p, const Skep__BackupRunRequest *request, struct err *e)
+void backup_new_drill(struct backup_pass *p, const char *stack, const char *run_id, int64_t at_ns)
 {
-    if (request->n_names != 1)
-        return err_set(e, ERR_INVALID, "a drill takes one project or stack");
     new_run(p, RUN(DRILL));
     p->run->drill = MESSAGE_NEW(p->arena, backup_drill);
-    Skep__BackupSnapshot *wish = p->run->steps[0]->snapshot =
-        MESSAGE_NEW(p->arena, backup_snapshot);
-
-    wish->item = MESSAGE_NEW(p->arena, backup_item);
-    wish->item->name = p->run->drill->stack = request->names[0];
-    wish->run_id = request->run_id;
-    wish->taken_at = request->at;
-    return 0;
+    p->run->drill->stack = (char *)stack;
+    p->run->drill->run_id = p->run->id;
+    p->run->drill->started_at = p->run->started_at;
+    p->run->steps[0] = drill_new_step(p->arena, ACTION(PREPARE), (char *)stack);
+    p->run->steps[0]->snapshot->run_id = (char *)run_id;
+    p->run->steps[0]->snapshot->taken_at = at_ns;
 }
 
 static int check_may_start(const struct backup_pass *p, const Skep__BackupRunRequest *request,
@@ -262,6 +258,9 @@ static int check_may_start(const struct backup_pass *p, const Skep__BackupRunReq
         return err_set(e, ERR_INVALID, "type: this call starts only a backup, a check or a drill");
     if (request->n_names > BACKUP_ITEMS_MAX)
         return err_set(e, ERR_INVALID, "name at most %d volumes or stacks", BACKUP_ITEMS_MAX);
+    if (request->type == RUN(DRILL) &&
+        (request->n_names != 1 || drill_first_service(p->env->store, request->names[0]) == NULL))
+        return err_set(e, ERR_NOT_FOUND, "name one deployed project or stack; see 'ctl stack ls'");
     if (p->repository == NULL)
         return err_set(e, ERR_PRECONDITION,
                        "the cluster has no backup repository; set one with 'ctl backup configure'");
@@ -296,13 +295,13 @@ int backups_start_run(const struct core_env *env, const Skep__BackupRunRequest *
         chosen[i] = request->n_names == 0;
     for (size_t i = 0; rc == 0 && i < request->n_names && request->type != RUN(DRILL); i++)
         rc = choose_named(&p, request->names[i], chosen, e);
-    if (rc == 0 && request->type == RUN(DRILL))
-        rc = new_drill(&p, request, e);
     if (rc < 0)
         return rc;
     if (request->type == RUN(CHECK))
         new_check(&p);
-    else if (request->type == RUN(BACKUP))
+    else if (request->type == RUN(DRILL))
+        backup_new_drill(&p, request->names[0], request->run_id, request->at);
+    else
         new_backup(&p, chosen, request);
     backup_store_new_run(&p);
     *ret_id = id_from_str(p.run->id);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/folder.h"
+#include "common/text_match.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/restore_data.h"
 #include "managerd/backups/restic/internal.h"
@@ -30,7 +31,7 @@ static int read_own(struct operation *op, const Skep__BackupJob *job, bool with_
     return rc != 0 ? rc : catalog_check_owner(*ret, job->manifest->claim, &op->result.error);
 }
 
-/* Lists the snapshots of the one backup that a drill uses. That needs no lock. */
+/* Lists the snapshots that a drill may use, newest first. That needs no lock. */
 static int prepare_drill(struct operation *op, const Skep__BackupSnapshot *wish)
 {
     struct catalog *c = NULL;
@@ -40,14 +41,9 @@ static int prepare_drill(struct operation *op, const Skep__BackupSnapshot *wish)
     if (rc != 0 ||
         (rc = catalog_choose(c, wish->run_id, wish->taken_at, &i, &op->result.error)) < 0)
         return rc;
-    while (i < c->snapshot_count && strcmp(c->snapshots[i]->item->stack, wish->item->name) != 0)
-        i++;
-    if (i == c->snapshot_count ||
-        strncmp(c->snapshots[i]->run_id, wish->run_id, strlen(wish->run_id)) != 0)
-        return err_set(&op->result.error, ERR_NOT_FOUND, "%.64s has no such backup",
-                       wish->item->name);
-    op->status.snapshots = catalog_backup(c, c->snapshots[i]->run_id)->m.snapshots;
-    op->status.n_snapshots = catalog_backup(c, c->snapshots[i]->run_id)->m.n_snapshots;
+    op->status.snapshots = c->snapshots + i;
+    while (i < c->snapshot_count && text_begins(c->snapshots[i++]->run_id, wish->run_id))
+        op->status.n_snapshots++;
     return 0;
 }
 

@@ -11,7 +11,7 @@ import { remote } from './remote.js';
  * @typedef {import('../widgets.js').Tone} Tone
  * @typedef {import('../types.js').Volume} Volume
  * @typedef {{type: number, name: string, at: number, checkedAt?: number, error?: string}} Item
- * @typedef {{repository: 'set' | 'none' | 'hidden', scheduled?: boolean, items?: Item[]}} Backups
+ * @typedef {{repository: 'set' | 'none' | 'hidden', scheduled?: boolean, items?: Item[], drills?: string[]}} Backups
  * @typedef {{service: string, route: string, state: string, expiresAt: number, secret: string, error: string}} Certificate
  */
 
@@ -40,13 +40,14 @@ function problems(codes, ids) {
 }
 
 /** @param {Backups} backups @param {Volume[]} volumes */
-function backupRows({ repository, scheduled, items = [] }, volumes) {
+function backupRows({ repository, scheduled, items = [], drills = [] }, volumes) {
   /** @type {Item[]} */
   const all = [...items, ...volumes.filter(({ name }) => !items.some((item) => item.type === VOLUME && item.name === name))
     .map(({ name, backedUpAt }) => ({ type: VOLUME, name, at: backedUpAt }))];
   return [
     all.map(({ type, name, at, checkedAt, error }) => row(`${ITEM_TYPES[type] ?? ''} ${name}`, error || !at ? 'warn' : 'idle', at ? `saved ${ago(at)}` : 'never saved',
       error && `The last run failed: ${error}`, at > 0 && checkedAt !== undefined && `Last check: ${checkedAt ? ago(checkedAt) : 'never'}`)),
+    drills.map((text) => remark(sentence(capitalize(text)))),
     repository === 'set' && all.length === 0 && remark('No backup of this project is recorded.'),
     repository === 'hidden' ? remark('Only admins see the schedule, the checks, and the backups of dumps and folders.')
       : !scheduled && remark(repository === 'none' ? 'The cluster makes no backups by itself' : "The cluster's schedule is off", '. See ', h('code', null, 'ctl backup configure'), '.'),

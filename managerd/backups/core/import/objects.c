@@ -256,6 +256,7 @@ void import_repository(struct import *im)
     repository->error = (char *)"";
     /* The times that have passed since the backup are not made up for. */
     repository->checked_at = 0;
+    repository->n_drills = 0;
     repository->configured_at = im->env->wall_ns;
     for (size_t i = 0; i < repository->n_records; i++)
         import_record(im, repository->records[i]);

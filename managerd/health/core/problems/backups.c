@@ -4,6 +4,7 @@
 
 #include "common/model/disk_reserve.h"
 #include "common/model/node.h"
+#include "managerd/backups/core/drill_records.h"
 #include "managerd/backups/core/items.h"
 #include "managerd/backups/core/words.h"
 #include "managerd/health/core/problems/scan.h"
@@ -132,6 +133,29 @@ static void find_gaps(struct scan *s, const struct backup_items *all)
     }
 }
 
+/* A message about a service leaves out the details, which have log lines here. */
+static void find_in_drill(struct scan *s, const Skep__BackupDrill *d, const struct zone *zone)
+{
+    const Skep__BackupDrill *verdict = drill_record(backup_repository(s->store), d->stack, false);
+    const Skep__Service *service = store_service_named(s->store, d->service);
+    Skep__Problem *p = NULL;
+
+    if (service == NULL && (service = drill_first_service(s->store, d->stack)) == NULL)
+        return;
+    scan_subject(s, &service->base);
+    if (d->outcome == DRILL_OUTCOME(FAILED))
+        p = scan_report(s, PROBLEM_BACKUP_DRILL_FAILED, "is in a project that failed its drill",
+                        "With backup %.12s, %.250s", d->backup_id, d->error);
+    else if (d->outcome == DRILL_OUTCOME(UNTRIED) &&
+             drill_due_ns(s->store, verdict, zone) < s->now_ns - DAY_NS)
+        p = scan_report(s, PROBLEM_BACKUP_DRILL_OLD, "is in a project whose drill is overdue",
+                        "The last attempt says nothing about the backup: %s", d->error);
+    for (size_t i = 0; p != NULL && i < d->n_log_lines; i++)
+        scan_explain(s, p, "%s\"%s\"", i == 0 ? "Its last log lines: " : "", d->log_lines[i]);
+    if (p != NULL)
+        scan_refer(s, p, "ctl backup drill %s", shell_quote(s->arena, d->stack));
+}
+
 /* ---- room ---- */
 
 static bool has_open_run(const struct store *s)
@@ -238,6 +262,8 @@ void find_in_backups(struct scan *s, const void *object)
                     BACKUP_ITEMS_MAX);
     backup_load_zone(r, s->facts->load_zone, zone);
     find_gaps(s, &all);
+    for (size_t i = 0; i < r->n_drills; i++)
+        find_in_drill(s, r->drills[i], zone);
     for (size_t i = 0; i < all.count; i++) {
         find_changed_data(s, &all.items[i]);
         if (r->error[0] == '\0')

@@ -84,6 +84,8 @@
     X(STANDBY_OLD, "standby-old", "volume", WARNING)                                               \
     X(BACKUP_FAILED, "backup-failed", "cluster", WARNING)                                          \
     X(BACKUP_CHECK_FAILED, "backup-check-failed", "cluster", WARNING)                              \
+    X(BACKUP_DRILL_FAILED, "backup-drill-failed", "service", WARNING)                              \
+    X(BACKUP_DRILL_OLD, "backup-drill-old", "service", WARNING)                                    \
     X(BACKUP_NO_ROOM, "backup-no-room", "node", WARNING)                                           \
     X(NOT_BACKED_UP, "not-backed-up", "service", WARNING)                                          \
     X(VOLUME_DATA_CHANGED, "volume-data-changed", "volume", WARNING)                               \

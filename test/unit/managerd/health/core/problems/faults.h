@@ -27,6 +27,11 @@
 #define COPY "copies[0].role=STANDBY copies[0].host.hostname=m3 copies[0].taken_at="
 #define ROLLED_BACK "update_status.state=ROLLBACK_COMPLETED update_status.completed_at="
 #define ROUTE "spec.https.routes[0]=web.test:80 "
+#define DRILLED                                                                                    \
+    "spec.annotations.labels[0].key=com.docker.stack.namespace "                                   \
+    "spec.annotations.labels[0].value=shop spec.backup.drill=@daily"
+#define DRILL(i, outcome, at)                                                                      \
+    "drills[" #i "].stack=shop drills[" #i "].outcome=" outcome " drills[" #i "].ended_at=" at " "
 #define RECORD(path) "records[0].item.path=/skep/" path " records[0].first_seen_at=900h "
 #define DATA RECORD("volumes/data")
 #define GOOD "records[0].succeeded_at=999h "
@@ -237,6 +242,12 @@ static const struct row {
       .repository = DATA BAD },
     { "backup-failed:default", .service = MOUNT, .repository = DATA BAD "error=a check_error=b" },
     { "backup-check-failed:default", .repository = "check_error=oops" },
+    { "backup-drill-failed:web", .service = DRILLED, .repository = DRILL(0, "FAILED", "999h") },
+    { "", .repository = DRILL(0, "FAILED", "999h") },
+    { "backup-drill-old:web", .service = DRILLED,
+      .repository = DRILL(0, "PASSED", "940h") DRILL(1, "UNTRIED", "999h") },
+    { "", .service = DRILLED,
+      .repository = DRILL(0, "PASSED", "970h") DRILL(1, "UNTRIED", "999h") },
     { "cluster-backup-old:default", .repository = RECORD("state") },
     { "service-backup-old:web", .service = "spec.backup.dump=x",
       .repository = RECORD("dumps/web") BAD },

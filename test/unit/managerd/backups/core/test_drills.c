@@ -1,0 +1,269 @@
+/* What the copy of a drill may contain, what its removal may hit, and when a drill is due. */
+#include <string.h>
+
+#include "common/model/compose_rules.h"
+#include "common/model/level.h"
+#include "managerd/backups/core/internal.h"
+#include "managerd/model/restores.h"
+#include "managerd/model/volume_use.h"
+#include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
+#include "test/lib/unit.h"
+
+#define CONTAINER "spec.task.container."
+#define COPY "drill-abcdefghijkl_"
+
+static struct fixture f;
+static Skep__NodeHealth *health;
+static struct core_env env;
+static struct backup_pass pass;
+
+static void *with(void *message, const char *assignments)
+{
+    spec_set_all(message, &f.arena, assignments);
+    return message;
+}
+
+static void add(void *object, const char *assignments)
+{
+    ck_assert_msg(fixture_add(&f, with(object, assignments)) == 0, "%s", f.e.message);
+}
+
+static void add_service(const char *name, const char *assignments)
+{
+    Skep__Service *service = fixture_service(&f, name, name, 1);
+
+    service->spec->endpoint = MESSAGE_NEW(&f.arena, endpoint_spec);
+    add(with(service, CONTAINER "image=app spec.annotations.labels[0].key=" STACK_LABEL
+                                " spec.annotations.labels[0].value=shop"),
+        assignments);
+}
+
+static void add_volume(const char *name, const char *assignments)
+{
+    Skep__Volume v = volume_draft(&f.arena, &f.prng, name, store_node(f.s, "n0"));
+
+    add(with(&v, "seen_on=n0 mark.identity=old mark.filled=true"), assignments);
+}
+
+static const Skep__NodeHealth *heartbeat(void *ctx, const char *node_id, uint64_t *ret_heard_ms)
+{
+    (void)ctx, (void)node_id;
+    *ret_heard_ms = 0;
+    return health;
+}
+
+static void setup(void)
+{
+    fixture_init(&f, 1);
+    store_tx_create(f.tx, &fixture_cluster(&f, "cluster")->base);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    store_tx_raise(f.tx, LEVEL_8);
+    add(fixture_node(&f, "n0", "n0"), "description.feature_level=8 description.engine.version=1 "
+                                      "description.resources.memory_bytes=1000");
+    add_service("db",
+                CONTAINER "mounts[0].type=VOLUME " CONTAINER "mounts[0].source=data " CONTAINER
+                          "mounts[0].target=/data spec.task.log_driver.name=syslog "
+                          "spec.endpoint.ports[0].target_port=80 spec.backup.dump=x");
+    add_volume("data", "claims[0].service=db claims[0].slot=1");
+    health =
+        with(MESSAGE_NEW(&f.arena, node_health), "usage.memory_bytes=100 disk.free_bytes=1000");
+}
+
+static void teardown(void)
+{
+    fixture_deinit(&f);
+}
+
+FIXTURE(setup, teardown);
+
+static void begin_pass(void)
+{
+    static const struct backups_core core;
+
+    env = (struct core_env){ .store = f.s, .wall_ns = 1, .prng = &f.prng, .heartbeat = heartbeat };
+    pass = (struct backup_pass){ .env = &env, .arena = &f.arena, .tx = f.tx, .core = &core };
+    pass.all = backup_items_find(&f.arena, f.s);
+    pass.run = with(MESSAGE_NEW(&f.arena, backup_run),
+                    "id=abcdefghijklm type=DRILL drill.stack=shop steps[0].state=DONE");
+}
+
+/* Returns the verdict. The backup has only the named volume. */
+static Skep__BackupDrill__Outcome plan(const char *volume)
+{
+    Skep__BackupSnapshot *snapshot =
+        with(MESSAGE_NEW(&f.arena, backup_snapshot),
+             arena_printf(&f.arena, "size_bytes=100 item.type=VOLUME item.path=/skep/volumes/%s",
+                          volume));
+
+    begin_pass();
+    drill_plan(&pass, (struct restore_range){ &snapshot, 1 });
+    ck_assert_msg(fixture_add(&f, pass.run) == 0, "%s", f.e.message);
+    return pass.run->drill->outcome;
+}
+
+TEST(the_copy_has_nothing_of_production)
+{
+    ck_assert_msg(plan("data") == DRILL_OUTCOME(UNKNOWN), "%s", pass.run->drill->error);
+    const Skep__Service *copy = store_service_named(f.s, COPY "db");
+    const Skep__TaskSpec *task = copy->spec->task;
+    const ProtobufCMessage *network =
+        store_get(f.s, SKEP__KIND__KIND_NETWORK, task->networks[0]->target);
+
+    ck_assert(copy->run_state == SKEP__RUN_STATE__RUN_STOPPED && copy->spec->backup == NULL);
+    ck_assert(task->n_networks == 1 && ((const Skep__Network *)network)->spec->internal);
+    ck_assert_uint_eq(copy->spec->endpoint->n_ports, 0);
+    ck_assert_str_eq(task->log_driver->name, "json-file");
+    ck_assert_str_eq(task->container->mounts[0]->source, COPY "data");
+    ck_assert(drill_owns(f.s, COPY "db") && !drill_owns(f.s, "drill-applications_db"));
+}
+
+TEST(what_reaches_its_host_is_left_out_with_its_dependents)
+{
+    add_service("a", "spec.depends_on[0].service=b");
+    add_service("b", CONTAINER "privileged=true");
+    add_service("c",
+                CONTAINER "mounts[0].source=/run/docker.sock " CONTAINER "mounts[0].target=/s");
+    ck_assert(plan("data") == DRILL_OUTCOME(UNKNOWN));
+    ck_assert_uint_eq(pass.run->n_notes, 3);
+    ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_SERVICE), 5);
+}
+
+TEST(no_service_starts_without_its_data)
+{
+    ck_assert(plan("other") == DRILL_OUTCOME(FAILED));
+    ck_assert_ptr_nonnull(strstr(pass.run->drill->error, "lacks data"));
+    ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_SERVICE), 1);
+}
+
+TEST(a_full_node_says_nothing_about_the_backup)
+{
+    health->disk->free_bytes = 150;
+    ck_assert(plan("data") == DRILL_OUTCOME(UNTRIED));
+}
+
+TEST(the_removal_hits_only_what_the_drill_has_created)
+{
+    (void)plan("data");
+    add_volume(COPY "data", "size_bytes=1");
+    add_volume(COPY "mine", "size_bytes=1");
+    pass.run->ended_at = 1;
+    for (int i = 0; i < 2; i++) {
+        drill_advance(&pass);
+        ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    }
+    ck_assert(store_service_named(f.s, "db") != NULL &&
+              store_service_named(f.s, COPY "db") == NULL);
+    ck_assert(volume_first_named(f.s, COPY "data")->copies[0]->named);
+    ck_assert_uint_eq(volume_first_named(f.s, COPY "mine")->n_copies, 0);
+    ck_assert_uint_eq(volume_first_named(f.s, "data")->n_copies, 0);
+}
+
+static Skep__BackupSnapshot *snapshot_of(const char *run_id, const char *volume)
+{
+    return with(
+        MESSAGE_NEW(&f.arena, backup_snapshot),
+        arena_printf(&f.arena,
+                     "run_id=%s item.type=VOLUME item.stack=shop item.path=/skep/volumes/%s",
+                     run_id, volume));
+}
+
+TEST(a_newer_backup_of_only_a_part_is_passed_over)
+{
+    Skep__BackupSnapshot *all[] = { snapshot_of("new", "other"), snapshot_of("full", "data"),
+                                    snapshot_of("old", "data") };
+
+    begin_pass();
+    drill_plan(&pass, (struct restore_range){ all, ARRAY_LEN(all) });
+    ck_assert(pass.run->drill->outcome == DRILL_OUTCOME(UNKNOWN));
+    ck_assert_str_eq(pass.run->drill->backup_id, "full");
+}
+
+static void record(const char *assignments)
+{
+    drill_records_put(&pass, with(MESSAGE_NEW(&f.arena, backup_drill), assignments));
+}
+
+static bool is_due_at(int64_t hours)
+{
+    env.wall_ns = hours * HOUR_NS;
+    return drill_records_due(&pass) != NULL;
+}
+
+TEST(an_untried_drill_is_repeated_and_keeps_the_verdict)
+{
+    add_service("web", "spec.backup.drill=@daily");
+    begin_pass();
+    pass.repository = MESSAGE_NEW(&f.arena, backup_repository);
+    ck_assert(!is_due_at(1) && !is_due_at(23) && is_due_at(24));
+    record("stack=shop outcome=FAILED ended_at=25h");
+    ck_assert(!is_due_at(47) && is_due_at(48));
+    record("stack=shop outcome=UNTRIED ended_at=48h");
+    ck_assert(!is_due_at(48) && is_due_at(49));
+    ck_assert(drill_record(pass.repository, "shop", false)->outcome == DRILL_OUTCOME(FAILED));
+    record("stack=gone outcome=FAILED");
+    record("stack=shop outcome=PASSED ended_at=49h");
+    ck_assert(!is_due_at(51) && pass.repository->n_drills == 1);
+    record("stack=shop outcome=PASSED ended_at=9000h");
+    ck_assert(is_due_at(52));
+}
+
+/* Plans a copy of db and web, and takes it to the start of its services. */
+static void start_copy(void)
+{
+    add_service("web", "spec.task.container.dir=/");
+    ck_assert(plan("data") == DRILL_OUTCOME(UNKNOWN));
+    for (size_t i = 0; i < pass.run->n_steps; i++) {
+        if (pass.run->steps[i]->action < ACTION(AWAIT))
+            pass.run->steps[i]->state = STATE(DONE);
+    }
+    pass.repository = MESSAGE_NEW(&f.arena, backup_repository);
+    drill_advance(&pass);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+}
+
+static void add_task(const char *id, const char *service, const char *assignments)
+{
+    add(with(fixture_task(&f, id, store_service_named(f.s, service)->id, 1), "node_id=n0"),
+        assignments);
+}
+
+static Skep__BackupDrill__Outcome outcome_after(int64_t seconds)
+{
+    env.wall_ns += seconds * TEXT_NS_PER_S;
+    for (int i = 0; i < 2 && pass.run->drill->outcome == DRILL_OUTCOME(UNKNOWN); i++)
+        drill_advance(&pass);
+    return pass.run->drill->outcome;
+}
+
+#define HAS_RUN "status.container.container_id=c "
+#define HEALTHY HAS_RUN "attempt=4 status.state=TASK_RUNNING status.container.has_health_check=true"
+
+TEST_LOOP(a_service_may_fail_until_the_others_have_started, 0, 2)
+{
+    start_copy();
+    add_task("t1", COPY "web", HAS_RUN "attempt=3 status.state=TASK_FAILED");
+    ck_assert(outcome_after(300) == DRILL_OUTCOME(UNKNOWN));
+    add_task("t2", COPY "db", HEALTHY);
+    ck_assert(outcome_after(1) == DRILL_OUTCOME(UNKNOWN));
+    if (_i == 1)
+        add_task("t3", COPY "web", HEALTHY);
+    ck_assert(outcome_after(60) == (_i == 1 ? DRILL_OUTCOME(PASSED) : DRILL_OUTCOME(FAILED)));
+    ck_assert_str_eq(pass.run->drill->service, _i == 1 ? "" : "web");
+}
+
+TEST(a_task_that_its_host_rejects_says_nothing_about_the_backup)
+{
+    start_copy();
+    add_task("t1", COPY "web", "attempt=3 status.state=TASK_REJECTED");
+    add_task("t2", COPY "db", HEALTHY);
+    (void)outcome_after(1);
+    ck_assert(outcome_after(60) == DRILL_OUTCOME(UNTRIED));
+}
+
+TEST(the_copy_gives_way_when_memory_is_short)
+{
+    start_copy();
+    health->usage->memory_bytes = 950;
+    ck_assert(outcome_after(1) == DRILL_OUTCOME(UNTRIED));
+}
