@@ -165,12 +165,11 @@ bool restore_has_stopped_stack(const struct store *s, const char *stack)
 }
 
 /* A change in between could start the new code, or its migration, on the former data. */
-int restore_check_stack(const struct store *s, const Skep__ServiceSpec *spec, struct err *e)
+int restore_check_stack(const struct store *s, const char *stack, struct err *e)
 {
     const Skep__BackupRun *run = restore_under_way(s);
-    const char *stack = compose_label(spec, STACK_LABEL) ?: "";
 
-    if (run == NULL || stack[0] == '\0' || strcmp(run->stack, stack) != 0)
+    if (run == NULL || stack == NULL || stack[0] == '\0' || strcmp(run->stack, stack) != 0)
         return 0;
     return err_set(e, ERR_PRECONDITION, "%.64s is being rolled back with its data; " ADVICE, stack);
 }
@@ -199,7 +198,7 @@ int restore_check_start(const struct store *s, const Skep__Service *service, str
                        "the data of service %.64s is not completely restored; run the restore "
                        "again, or remove and deploy the service to accept the data as it is",
                        object_name(&service->base));
-    return restore_check_stack(s, service->spec, e);
+    return restore_check_stack(s, compose_label(service->spec, STACK_LABEL), e);
 }
 
 /* ---- what goes back together ---- */

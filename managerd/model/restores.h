@@ -30,9 +30,9 @@ bool restore_has_restarted(const struct store *s, const Skep__Service *service, 
 bool restore_decides_start(const struct store *s, const Skep__BackupRun *run);
 /* Tells whether a rollback with data is under way, and has begun to stop the stack. */
 bool restore_has_stopped_stack(const struct store *s, const char *stack);
-/* Fail if a restore holds the volume, keeps the service stopped, or rolls the spec's stack back. */
-int restore_check_stack(const struct store *s, const Skep__ServiceSpec *spec,
-                        struct err *e) MUST_CHECK;
+/* Fail if a restore holds the volume, keeps the service stopped, or rolls back the stack, if any.
+ */
+int restore_check_stack(const struct store *s, const char *stack, struct err *e) MUST_CHECK;
 int restore_check_volume(const struct store *s, const char *name, struct err *e) MUST_CHECK;
 int restore_check_start(const struct store *s, const Skep__Service *service,
                         struct err *e) MUST_CHECK;

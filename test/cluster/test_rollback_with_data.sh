@@ -72,7 +72,8 @@ check "the printed command" take_advice 'ctl volume failover wiki_pages' said
 eventually 60 "brings the newer data back" started_with wiki_app third
 
 check "another rollback" ctl stack rollback --to 1 --with-data --yes --detach wiki
-refuses "lets nobody deploy meanwhile" 'being rolled back' project_up wiki --no-backup
+refuses "lets nobody roll back" 'being rolled back' ctl stack rollback -d --to 5 wiki
+refuses "or deploy meanwhile" 'being rolled back' project_up wiki --no-backup
 eventually 90 "and ends without its client" started_with wiki_app second
 
 # Here the migration succeeds, and the judge of a protected project sees the application fail.

@@ -9,6 +9,7 @@
 #include "common/model/title.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/release.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/routes.h"
 #include "managerd/model/way_back.h"
 #include "managerd/store/levels.h"
@@ -345,7 +346,7 @@ static int restore_member(const struct stack_rollback *b, const Skep__HistoryEnt
 {
     Skep__ServiceUpdateRequest update = SKEP__SERVICE_UPDATE_REQUEST__INIT;
     Skep__ServiceCreateRequest create = SKEP__SERVICE_CREATE_REQUEST__INIT;
-    struct rollback_part part = { .stack = b->stack, .by_leader = b->choice != NULL };
+    struct rollback_part part = { .stack = b->stack };
     struct control_env env = *b->env;
     struct control_subject own = { 0 };
     const Skep__Service *holder = NULL;
@@ -433,7 +434,7 @@ int control_stack_rollback(const struct control_env *env, const ProtobufCMessage
     expected.stack = req->stack;
     expected.expect_changed = req->expect_changed != 0 ? req->expect_changed : h->changed;
     rc = revisions_check(env->core->store, &expected, e);
-    if (rc < 0)
+    if (rc < 0 || (rc = restore_check_stack(env->core->store, req->stack, e)) < 0)
         return rc;
     const Skep__HistoryEntry *then = find_entry(h, req->number, e);
 

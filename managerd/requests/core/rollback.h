@@ -10,22 +10,15 @@ struct rollback_part {
     const char *stack;
     const Skep__ServiceSpec *spec;
     const char *message; /* set if the leader takes a release back */
-    bool by_leader;
 };
-
-static inline bool rollback_is_leaders(const struct control_env *env)
-{
-    return env->rollback != NULL && env->rollback->by_leader;
-}
 
 struct rollback_choice {
     uint64_t number;
     const char *message;
     bool partial; /* some services stay, so the others must not collide with them */
     bool deploys; /* the revision comes as an ordinary update, because it undoes a rollback */
-    /* Tells whether a service takes part, and may edit its spec. `now` is NULL for a service that
-     * would be created, and `then` while its former spec is not known or if it has none. NULL: all
-     * do. */
+    /* Tells whether a service takes part, and may edit its spec; NULL: all do. `now` is NULL for a
+     * service to be created, and `then` while its former spec is not known or if it has none. */
     bool (*returns)(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then);
     void *ctx;
 };

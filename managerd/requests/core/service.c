@@ -225,8 +225,8 @@ int control_service_create(const struct control_env *env, const ProtobufCMessage
         rc = name_is_free(store, service.spec->annotations->name, e);
     if (rc == 0)
         rc = https_check_service(env, NULL, service.spec, e);
-    if (rc == 0 && !rollback_is_leaders(env))
-        rc = restore_check_stack(store, service.spec, e);
+    if (rc == 0 && env->rollback == NULL)
+        rc = restore_check_stack(store, compose_label(service.spec, STACK_LABEL), e);
     if (rc < 0)
         return rc;
     Skep__Endpoint endpoint = first_endpoint(service.spec->endpoint);
@@ -642,8 +642,8 @@ int control_service_update(const struct control_env *env, const ProtobufCMessage
         rc = restore(env, req->to_revision, &keep, &service, e);
     else
         rc = rollback(env, &keep, &service, e);
-    if (rc == 0 && !rollback_is_leaders(env))
-        rc = restore_check_stack(env->core->store, old->spec, e);
+    if (rc == 0 && env->rollback == NULL)
+        rc = restore_check_stack(env->core->store, compose_label(old->spec, STACK_LABEL), e);
     if (rc == 0)
         rc = https_check_service(env, old, service.spec, e);
     if (rc == 0)

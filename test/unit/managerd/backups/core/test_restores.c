@@ -567,7 +567,7 @@ static bool has_image(const char *name, const char *image)
 TEST(a_rollback_stops_the_whole_stack_and_leaves_no_way_to_the_new_version)
 {
     begin_rollback();
-    ck_assert_int_lt(restore_check_stack(f.s, store_service(f.s, WORKER)->spec, &f.e), 0);
+    ck_assert_int_lt(restore_check_stack(f.s, "shop", &f.e), 0);
     ck_assert(!is_stopped(WORKER) && !restore_has_stopped_stack(f.s, "shop"));
     succeed(FETCHED);
     ck_assert(is_stopped(WORKER) && restore_has_stopped_stack(f.s, "shop"));
@@ -576,7 +576,7 @@ TEST(a_rollback_stops_the_whole_stack_and_leaves_no_way_to_the_new_version)
 
     ck_assert(!is_stopped(WORKER) && has_image(WORKER, "old") && is_new("data"));
     ck_assert(worker->previous_spec == NULL && !release_is_pending(worker));
-    ck_assert_int_eq(restore_check_stack(f.s, worker->spec, &f.e), 0);
+    ck_assert_int_eq(restore_check_stack(f.s, "shop", &f.e), 0);
 }
 
 TEST_LOOP(a_cancelled_rollback_leaves_code_and_data_together, 0, HALF_ACTIVATED + 1)
