@@ -204,6 +204,8 @@ TEST(random_changes_are_stored_and_the_rest_is_not_read)
 
 TEST(a_late_change_of_a_placeholder_is_stored_with_all_its_names)
 {
+    ++*mapped; /* a write to a page that is still dirty would leave no stamp */
+    let_files_age();
     change("echo $n >busy");
     ck_assert(night(NULL));
     change("echo $n >busy");
