@@ -175,6 +175,8 @@ static void thread_free(struct backups *b, struct backup_thread *t)
     for (struct backup_job *job = t->first; job != NULL; job = job->next) {
         job->thread = NULL;
         CONTAINER_OF(job, struct entry, job)->ended = true;
+        if (is_upload(job))
+            b->uploaded_ms = loop_now_ms(b->o.loop);
     }
     LL_DELETE(b->threads, t);
     engine_paths_deinit(&t->engine_paths);
@@ -187,8 +189,6 @@ static void on_ended(void *ctx)
     struct backup_thread *t = ctx;
     struct backups *b = t->b;
 
-    if (is_upload(t->first))
-        b->uploaded_ms = loop_now_ms(b->o.loop);
     thread_free(b, t);
     loop_timer_set(b->o.loop, &b->timer, 0, on_timer, b);
     b->o.on_status(b->o.ctx);

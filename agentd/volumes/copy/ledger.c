@@ -107,6 +107,9 @@ static bool hollow_out(const struct tree_entry *f)
     const struct timespec times[] = { f->st->st_atim, f->st->st_mtim };
     CLEANUP_CLOSE int fd = openat(f->dir_fd, f->name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
     char value[64];
+
+    if (fd < 0)
+        return false;
     ssize_t size = fgetxattr(fd, CAPABILITIES, value, sizeof(value));
 
     return ftruncate(fd, 0) == 0 && ftruncate(fd, f->st->st_size) == 0 &&
@@ -157,8 +160,9 @@ int ledger_settle(struct ledger *l, struct volumes_job *job, const char *path,
 
     if (rc == 0 && S_ISDIR(st.st_mode))
         rc = tree_walk(job, path, &walk, e);
-    if (rc == 0 && l->snapshot_id != NULL &&
-        (t.may_be_skipped || t.hollow_count != s->reused_count))
+    if (rc == 0 && t.may_be_skipped)
+        rc = err_set(e, ERR_CORRUPT, "restic may have skipped a changed file");
+    if (rc == 0 && l->snapshot_id != NULL && t.hollow_count != s->reused_count)
         rc = err_set(e, ERR_CORRUPT, "%" PRIu64 " files were unchanged, and restic reused %" PRIu64,
                      t.hollow_count, s->reused_count);
     l->snapshot_id = s->snapshot_id;

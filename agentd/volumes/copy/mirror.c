@@ -56,6 +56,13 @@ static int take_step(struct mirror *m, struct err *e)
     return rc < 0 ? rc : disk_room_check(m->folder, e);
 }
 
+static DIR *open_folder(int dir_fd, const char *name)
+{
+    int fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    return fd >= 0 ? fdopendir(fd) : NULL;
+}
+
 /* The reader notices a changed file by its new inode, so that of a placeholder must not be used
  * again during this backup. A placeholder has at most one block, for its attributes. */
 static void hold_inode(const struct mirror *m, int dir_fd, const char *name)
@@ -78,12 +85,12 @@ static int remove_entry(const struct mirror *m, int dir_fd, const char *name, st
         hold_inode(m, dir_fd, name);
     if (unlinkat(dir_fd, name, 0) == 0 || errno == ENOENT)
         return 0;
-    CLEANUP_DIR DIR *dir =
-        fdopendir(openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    CLEANUP_DIR DIR *dir = open_folder(dir_fd, name);
+    const int fd = dir != NULL ? dirfd(dir) : -1;
     int rc = 0;
 
-    for (const struct dirent *d; dir != NULL && rc == 0 && (d = folder_next(dir)) != NULL;)
-        rc = remove_entry(m, dirfd(dir), d->d_name, e);
+    for (const struct dirent *d; fd >= 0 && rc == 0 && (d = folder_next(dir)) != NULL;)
+        rc = remove_entry(m, fd, d->d_name, e);
     if (rc == 0 && unlinkat(dir_fd, name, AT_REMOVEDIR) < 0)
         return err_errno(e, errno, "cannot remove %.100s from the copy", name);
     return rc;
@@ -252,7 +259,6 @@ static int copy_child(struct mirror *m, const struct entry *parent, int to_fd, c
 
 static int copy_folder(struct mirror *m, const struct entry *f, struct err *e)
 {
-    const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     struct stat st;
     int rc = 0;
 
@@ -260,14 +266,15 @@ static int copy_folder(struct mirror *m, const struct entry *f, struct err *e)
         return err_set(e, ERR_TOO_BIG, "folders are nested more than %d deep", DEPTH_MAX);
     if (mkdirat(f->to_fd, f->name, 0700) < 0 && errno != EEXIST)
         return failed(f, e);
-    CLEANUP_DIR DIR *from = fdopendir(openat(f->fd, ".", flags));
-    CLEANUP_DIR DIR *to = fdopendir(openat(f->to_fd, f->name, flags));
+    CLEANUP_DIR DIR *from = open_folder(f->fd, ".");
+    CLEANUP_DIR DIR *to = open_folder(f->to_fd, f->name);
+    const int to_fd = to != NULL ? dirfd(to) : -1;
 
-    if (from == NULL || to == NULL)
+    if (from == NULL || to_fd < 0)
         return failed(f, e);
     for (const struct dirent *d; rc == 0 && (d = folder_next(to)) != NULL;) {
         if (fstatat(f->fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-            rc = remove_entry(m, dirfd(to), d->d_name, e);
+            rc = remove_entry(m, to_fd, d->d_name, e);
     }
     while (rc == 0) {
         errno = 0;
@@ -275,7 +282,7 @@ static int copy_folder(struct mirror *m, const struct entry *f, struct err *e)
 
         if (d == NULL)
             return errno == 0 && copy_attributes(m, f) ? 0 : failed(f, e);
-        rc = copy_child(m, f, dirfd(to), d->d_name, e);
+        rc = copy_child(m, f, to_fd, d->d_name, e);
     }
     return rc;
 }
@@ -356,12 +363,13 @@ int mirror_update(struct mirror *m, int source_fd, const char *name, struct ledg
 void volumes_expire(const char *folder, int64_t age_s)
 {
     CLEANUP_DIR DIR *dir = opendir(folder);
+    const int fd = dir != NULL ? dirfd(dir) : -1;
     struct stat st;
 
-    for (const struct dirent *d; (d = folder_next(dir)) != NULL;) {
-        if (fstatat(dirfd(dir), d->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+    for (const struct dirent *d; fd >= 0 && (d = folder_next(dir)) != NULL;) {
+        if (fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             llabs(clock_wall_ns() / TEXT_NS_PER_S - st.st_ctim.tv_sec) >= age_s)
-            (void)remove_entry(NULL, dirfd(dir), d->d_name, NULL);
+            (void)remove_entry(NULL, fd, d->d_name, NULL);
     }
 }
 
