@@ -76,7 +76,10 @@ says "it names what it leaves out" "Left out: shop_watcher, because it uses the 
 says "and what depends on that" 'Left out: shop_pager, because it depends on shop_watcher' said
 check "nothing is left" is_clean
 says "the list says so" "^shop: restored and started on [A-Z][a-z]+day, in .*backup $good.*left out: shop_" ctl backup ls
-says_not "but not to a script" restored ctl backup ls --format '{{.ID}}'
+address=$(lab ui m1)
+says "and so does the page" 'restored and started on' \
+    curl -fsS --noproxy '*' -H "Authorization: Bearer ${address##*=}" "${address%%/\?*}/api/stacks/shop/backups"
+says_not "a script gets only the table" restored ctl backup ls --format '{{.ID}}'
 
 # ---- isolation, and the loss of the leader ----
 in_db 'touch /data/hold'
