@@ -252,8 +252,8 @@ static void set_serving(struct dispatcher *d, struct endpoint *ep, enum serving 
     ep->serving = serving;
     if (service == NULL || old == serving)
         return;
-    bool last = old != SERVING_NOT && --service->serving[old] == 0;
-    bool first = serving != SERVING_NOT && service->serving[serving]++ == 0;
+    bool last = old < SERVING_NOT && --service->serving[old] == 0;
+    bool first = serving < SERVING_NOT && service->serving[serving]++ == 0;
 
     if (!first && !last)
         return;
