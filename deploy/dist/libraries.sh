@@ -12,10 +12,11 @@ MAKEFLAGS=-j$(nproc)
 export MAKEFLAGS
 case $triplet in *-linux-*) system=Linux ;; *) system=Darwin ;; esac
 
+# CMake 4 refuses a project that asks for a version below 3.5, as jansson does, unless it is given that minimum.
 with_cmake() {
     cmake -B out -DCMAKE_SYSTEM_NAME=$system -DCMAKE_SYSTEM_PROCESSOR="${triplet%%-*}" -DCMAKE_AR="$(command -v "$AR")" \
         -DCMAKE_RANLIB="$(command -v "$RANLIB")" -DCMAKE_INSTALL_PREFIX="$prefix" -DCMAKE_INSTALL_LIBDIR=lib \
-        -DCMAKE_BUILD_TYPE=None -DBUILD_SHARED_LIBS=OFF "$@"
+        -DCMAKE_BUILD_TYPE=None -DBUILD_SHARED_LIBS=OFF -DCMAKE_POLICY_VERSION_MINIMUM=3.5 "$@"
     make -C out install
 }
 
