@@ -13,8 +13,6 @@ missing=
 for p in "$@"; do
     [ "$p" != docker.io ] || ! command -v dockerd >/dev/null || continue # Docker's own package would make way for it
     [ "$p" != docker-cli ] || ! command -v docker >/dev/null || continue
-    [ "$p" != nodejs ] || ! command -v node >/dev/null || continue # Debian's packages conflict with those of other sources.
-    [ "$p" != npm ] || ! command -v npm >/dev/null || continue
     dpkg-query -W -f '${Status}' "$p" 2>/dev/null | grep -q 'ok installed' || missing="$missing $p"
 done
 [ -z "$missing" ] && exit 0

@@ -88,7 +88,7 @@ static void measure(int certificates)
 int main(void)
 {
     if (!proxy_rig_init(&rig)) {
-        printf("skipped: needs root, haproxy and nodejs\n");
+        printf("skipped: needs root, haproxy and Node.js 26\n");
         return 0;
     }
     measure(1);

@@ -15,6 +15,7 @@ get_conda() { # FOLDER PACKAGE...
     [ -e "$clients/$1" ] || micromamba create -y -q -p "$clients/$1" -c conda-forge "${@:2}"
 }
 get_npm() {
+    "$here/../needs_node.sh" || return
     [ -e "$clients/node/node_modules/dockerode" ] ||
         { mkdir -p "$clients/node" && npm install --prefix "$clients/node" --no-audit --no-fund --ignore-scripts dockerode; }
 }

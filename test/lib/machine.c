@@ -11,6 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+enum { NODE_MAJOR_MIN = 26 }; /* as in test/ui/package.json */
+
 /* Tries the rights in a child, because root lacks them in a container without privileges. */
 static bool has_namespaces(void)
 {
@@ -21,6 +23,20 @@ static bool has_namespaces(void)
         _exit(unshare(CLONE_NEWNS | CLONE_NEWNET) < 0 ||
               mount("", "/", "", MS_REC | MS_PRIVATE, NULL) < 0);
     return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+}
+
+static bool has_node(void)
+{
+    // NOLINTNEXTLINE(bugprone-command-processor): the command is a constant.
+    FILE *out = popen("node --version 2>/dev/null", "re");
+    char version[32] = "";
+
+    if (out == NULL)
+        return false;
+    if (fgets(version, sizeof(version), out) == NULL)
+        version[0] = '\0';
+    (void)pclose(out);
+    return version[0] == 'v' && strtol(version + 1, NULL, 10) >= NODE_MAJOR_MIN;
 }
 
 static bool has_program(const char *name)
@@ -47,6 +63,12 @@ const char *machine_lacks(const char *words)
         if (strcmp(word, "root") == 0) {
             if (!has_namespaces())
                 return "it needs root, with the right to create namespaces";
+        } else if (strcmp(word, "node") == 0) {
+            if (has_node())
+                continue;
+            (void)snprintf(reason, sizeof(reason), "it needs Node.js %d or later in PATH",
+                           NODE_MAJOR_MIN);
+            return reason;
         } else if (word[0] == '/' ? access(word, F_OK) < 0 : !has_program(word)) {
             (void)snprintf(reason, sizeof(reason), "it needs %s", word);
             return reason;

@@ -13,12 +13,12 @@
 #include "common/assert.h"
 #include "common/buf.h"
 #include "common/hash.h"
+#include "test/lib/machine.h"
 #include "test/lib/netns_lab.h"
 #include "test/lib/openssl_pki.h"
 #include "test/lib/tmpdir.h"
 
 #define HAPROXY "/usr/sbin/haproxy"
-#define NODE "/usr/bin/node"
 
 enum { RESPONSE_BYTES_MAX = 128 << 10 };
 
@@ -47,11 +47,11 @@ bool proxy_rig_init(struct proxy_rig *r)
 {
     char ready;
 
-    if (geteuid() != 0 || access(HAPROXY, X_OK) < 0 || access(NODE, X_OK) < 0)
+    if (geteuid() != 0 || access(HAPROXY, X_OK) < 0 || machine_lacks("node") != NULL)
         return false;
     r->former_namespace = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
     (void)close(netns_lab_new());
-    start((const char *[]){ NODE, "test/lib/proxy_tasks.js", NULL }, &r->tasks);
+    start((const char *[]){ "/usr/bin/env", "node", "test/lib/proxy_tasks.js", NULL }, &r->tasks);
     ASSERT(read(r->tasks.pipes[STDOUT_FILENO], &ready, 1) == 1);
     r->dir = tmpdir_new_in_memory();
     r->options =

@@ -21,7 +21,7 @@ unit-emulated: unit-plain-programs
 .PHONY: deps-platform
 deps-platform:
 	@deploy/deps.sh e2fsprogs $(DEB_BUILD) $(DEB_DEMO) check libsubunit-dev libssl-dev openssl iputils-ping docker-registry apache2-utils \
-	    acl attr dpkg-dev python3 tzdata restic openssh-client openssh-server nodejs drbd-utils dnsmasq-base kmod
+	    acl attr dpkg-dev python3 tzdata restic openssh-client openssh-server drbd-utils dnsmasq-base kmod
 
 # For mbedtls4.sh: the programs with the mbedTLS below the prefix MBEDTLS4. Only common/tls is compiled again, because
 # test/tidy.pl lets no other folder see the library's headers.

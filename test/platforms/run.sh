@@ -34,6 +34,7 @@ export -f build12 install_lexicon # part runs programs, not functions
 stage_build() {
     local part_always=1
     part_in "$on13" "13 packages" sh -c 'make -s deps-platform && test/cluster/images/build.sh' &&
+        part "13 node" test/platforms/lend_node.sh debian13 &&
         part "12 build" bash -c "build12 $jobs" &&
         part_in "$on13" "13 build" sh -c "make -s -j$jobs all && make -s deb && make -s -j$jobs unit-plain-programs"
 }

@@ -5,7 +5,8 @@ set -u
 cd "$(dirname "$0")/../.." || exit 2
 tools=build/lint
 
-command -v npm >/dev/null || { echo "npm is missing (make deps)" && exit 1; }
+test/needs_node.sh || exit 1
+command -v npm >/dev/null || { echo "npm is missing; it comes with Node.js" && exit 1; }
 mkdir -p $tools
 if ! cmp -s test/ui/package-lock.json $tools/installed; then
     cp test/ui/package.json test/ui/package-lock.json $tools

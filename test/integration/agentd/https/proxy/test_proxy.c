@@ -18,7 +18,7 @@
 #include "test/lib/proxy_rig.h"
 #include "test/lib/tmpdir.h"
 
-FILE_NEEDS("root ip nft /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip nft /usr/sbin/haproxy node");
 
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define THUMBPRINT "0123456789012345678901234567890123456789-_A"

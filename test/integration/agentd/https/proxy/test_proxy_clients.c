@@ -7,7 +7,7 @@
 #include "common/buf.h"
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip /usr/sbin/haproxy node");
 
 #define GZIP "Accept-Encoding: gzip"
 #define REQUEST(...) proxy_rig_request(&rig.arena, &(struct proxy_request){ .url = __VA_ARGS__ })
@@ -101,7 +101,7 @@ TEST(grpc_keeps_http2)
         "c.request({ ':method': 'POST', ':authority': 'a.test', 'content-type': 'application/grpc',"
         "  'accept-encoding': 'gzip' }).on('trailers', () => process.exit(0))"
         "  .on('close', () => process.exit(1)).resume().end('x');";
-    const struct spawn s = { .argv = (const char *[]){ "/usr/bin/node", "-e", script, NULL } };
+    const struct spawn s = { .argv = (const char *[]){ "node", "-e", script, NULL } };
     Skep__HttpsSpec *https = proxy_rig_service(&rig, "a.test:9000", 1)->https;
     struct child child;
 

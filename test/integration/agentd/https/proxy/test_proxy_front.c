@@ -14,7 +14,7 @@
 #include "common/tls/acme_keys.h"
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip openssl /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip openssl /usr/sbin/haproxy node");
 
 #define BALANCER "127.0.0.7"
 #define XFF "X-Forwarded-For: "

@@ -9,7 +9,7 @@
 
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip /usr/sbin/haproxy node");
 
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define OTHER_HASH "$5$other$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"

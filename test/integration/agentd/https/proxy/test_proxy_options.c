@@ -8,7 +8,7 @@
 
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip /usr/sbin/haproxy node");
 
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define GRPC "Content-Type: application/grpc"
@@ -174,7 +174,7 @@ TEST(a_session_leaves_a_task_that_refuses_connections)
     Skep__ProxyService *web = proxy_rig_service(&rig, "a.test:8000", 9);
     struct child task;
     const struct spawn s = {
-        .argv = (const char *[]){ "/usr/bin/node", "-e",
+        .argv = (const char *[]){ "node", "-e",
                                   "require('http').createServer((q, r) => r.end('task=dying'))"
                                   ".listen(8000, '127.0.1.9', () => console.log('ready'))",
                                   NULL },

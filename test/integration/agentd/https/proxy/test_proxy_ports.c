@@ -4,7 +4,7 @@
 #include "test/lib/proxy_rig.h"
 #include "test/lib/unit.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip /usr/sbin/haproxy node");
 
 static struct proxy_rig rig;
 

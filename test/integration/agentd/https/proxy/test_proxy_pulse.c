@@ -17,7 +17,7 @@
 #include "common/folder.h"
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip openssl /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip openssl /usr/sbin/haproxy node");
 
 static struct proxy_rig rig;
 static struct haproxy haproxy;

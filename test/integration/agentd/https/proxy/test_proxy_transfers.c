@@ -3,7 +3,7 @@
 
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node /usr/bin/python3");
+FILE_NEEDS("root ip /usr/sbin/haproxy node /usr/bin/python3");
 
 static struct proxy_rig rig;
 

@@ -17,7 +17,7 @@
 #include "common/model/proxy_reason.h"
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip /usr/sbin/haproxy node");
 
 #define GET "GET / HTTP/1.1\r\nHost: a.test\r\n\r\n"
 #define POST "POST / HTTP/1.1\r\nHost: a.test\r\nContent-Length: 5\r\n\r\nhello"

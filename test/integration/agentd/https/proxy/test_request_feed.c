@@ -12,7 +12,7 @@
 #include "common/model/proxy_reason.h"
 #include "test/lib/proxy_rig.h"
 
-FILE_NEEDS("root ip /usr/sbin/haproxy /usr/bin/node");
+FILE_NEEDS("root ip /usr/sbin/haproxy node");
 
 #define HASH_OF_SECRET "$5$salt$kpa26zwgX83BPSR8d7w93OIXbFt/d3UOTZaAu5vsTM6"
 #define TASK_ID "ttttttttttttttttttttttttt"
