@@ -52,7 +52,7 @@ MACOS := $(shell $(CC) -dumpmachine 2>/dev/null | grep -E 'darwin|macos')
 WARNINGS := -Wall -Wextra $(if $(filter-out 0,$(WERROR)),-Werror) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla \
             -Wformat=2 -Wimplicit-fallthrough -Wswitch-enum -Wpointer-arith -Wwrite-strings
 SKEP_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DSKEP_VERSION='"$(VERSION)"' -MMD -MP $(if $(FAILPOINTS),-DFAILPOINTS)
-SKEP_CFLAGS := -std=gnu23 -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
+SKEP_CFLAGS := -pipe $(DEBUG_INFO) $(WARNINGS) $(PKG_CFLAGS)
 SKEP_LDLIBS = -lnng -lmbedtls -lmbedx509 -lmbedcrypto $(PKG_LIBS) -lpthread -lm
 ifeq ($(SAN),)
   SKEP_CFLAGS += -O2 -fstack-protector-strong $(if $(MACOS),,-fPIE -fno-plt)
@@ -67,7 +67,7 @@ endif
 # announce, and the tests' own code needs none of them. The fuzzers' build keeps all.
 build/asan/obj/%.o: SKEP_CFLAGS += -fno-sanitize=pointer-overflow,object-size
 build/asan/obj/test/%.o: SKEP_CFLAGS += -fno-sanitize=null,alignment
-COMPILE = $(CC) $(SKEP_CPPFLAGS) $(SKEP_CFLAGS) $(CPPFLAGS) $(CFLAGS)
+COMPILE = $(CC) $(SKEP_CPPFLAGS) $(STANDARD) $(SKEP_CFLAGS) $(CPPFLAGS) $(CFLAGS)
 
 PROTOS := $(wildcard proto/*.proto)
 GEN_C := $(PROTOS:%.proto=$(B)/gen/%.pb-c.c)
@@ -137,18 +137,19 @@ $(B)/gen/ui_files.c: ctl/ui/embed.sh $(UI_FILES) $(B)/ui-files
 	$(Q)ctl/ui/embed.sh ctl/ui/page $(UI_FILES) >$@
 $(call lib_of,ctl/ui): $(B)/obj/gen/ui_files.o
 
-# What no file's age tells: another version, other flags, or a source file that is gone. Rewritten only when they change.
+# What no file's age tells: another version or compiler, other flags, or a source file that is gone. Rewritten only when they change.
 $(B)/version: now = $(VERSION)
 $(B)/sources: now = $(foreach f,$(FOLDERS),$(call sources_of,$(f)))
 $(B)/ui-files: now = $(UI_FILES)
 $(B)/unit-files: now = $(UNIT_SHARED)
-$(B)/compile-flags: now = $(strip $(CC) $(DEBUG_INFO) $(CPPFLAGS) $(CFLAGS))
+$(B)/compile-flags: now = $(strip $(CC_VERSION) $(CC) $(DEBUG_INFO) $(CPPFLAGS) $(CFLAGS))
 $(B)/link-flags: now = $(strip $(LDFLAGS) $(LDLIBS))
 $(B)/version $(B)/sources $(B)/ui-files $(B)/unit-files: FORCE
 # A command without any flags, such as `sudo make install`, keeps what was built with them.
 FLAGS_GIVEN := $(filter command environment,$(foreach v,CC CFLAGS CPPFLAGS LDFLAGS LDLIBS DEBUG_INFO,$(origin $(v))))
 $(B)/compile-flags $(B)/link-flags: $(if $(FLAGS_GIVEN),FORCE)
 $(addprefix $(B)/,version sources ui-files unit-files compile-flags link-flags):
+	@$(if $(STANDARD),,$(if $(filter %/compile-flags,$@),deploy/compiler.sh $(CC)))
 	@mkdir -p $(dir $@)
 	@now='$(subst ','\'',$(now))'; echo "$$now" | cmp -s - $@ || echo "$$now" >$@
 $(patsubst %.c,$(B)/obj/%.o,$(shell grep -rls --include='*.c' SKEP_VERSION $(PROGRAMS) common test/unit test/integration)): $(B)/version
@@ -187,7 +188,7 @@ $(TAR): $(B)/obj/agentd/volumes/tar/main.o $(B)/lib/agentd-volumes-tar.a $(B)/ob
 $(GATE): agentd/tasks/gate/gate.c agentd/tasks/core/gate.h $(B)/compile-flags $(B)/link-flags
 	@mkdir -p $(dir $@)
 	@$(if $(V),,echo "  LINK $@")
-	$(Q)$(CC) -I. -D_GNU_SOURCE -std=gnu23 -Os $(WARNINGS) -fstack-protector-strong \
+	$(Q)$(CC) -I. -D_GNU_SOURCE $(STANDARD) -Os $(WARNINGS) -fstack-protector-strong \
 	    $(filter-out -fsanitize% --coverage -l%,$(CPPFLAGS) $(CFLAGS) $(LDFLAGS)) -fno-pie -no-pie -static -s -Wl,--gc-sections -o $@ $<
 	@chmod 0755 $@ # Every user of a container runs it, whatever the umask of the build.
 
@@ -214,6 +215,19 @@ compile_commands.json: $(GEN_H) $(B)/gen/sim_revision.h FORCE
 -include $(shell find $(B)/obj -name '*.d' 2>/dev/null)
 # The tests and packages need Linux and GNU's tools.
 include $(if $(filter Linux,$(shell uname)),$(wildcard test/*/module.mk deploy/module.mk))
+
+# This follows the modules, because one chooses the compiler for another architecture. Only a target that compiles needs one.
+STANDARD := $(shell deploy/compiler.sh $(CC) 2>/dev/null)
+CC_VERSION := $(shell $(CC) --version 2>/dev/null | head -n 1)
+BUILT_WITH := $(file <$(B)/compile-flags)
+ifeq ($(and $(STANDARD),$(findstring $(CC_VERSION),$(BUILT_WITH))),)
+  ifeq ($(MAKECMDGOALS)$(FLAGS_GIVEN),$(if $(BUILT_WITH),install,-))
+    # Under sudo, PATH may lead to another compiler. What is built can be installed, but must not get that one's objects.
+    CC = $(error $(B) is out of date, and was built with another compiler; run make as before, and then make install)
+  else
+    $(B)/compile-flags: FORCE
+  endif
+endif
 
 # ---- testing -------------------------------------------------------------------------------------
 
@@ -267,10 +281,10 @@ DEB_LAB := docker.io busybox-static iproute2 iptables nftables util-linux procps
 DEB_HTTPS := openssl ca-certificates haproxy uacme pebble
 DEB_VM := qemu-system-x86 qemu-utils openssh-client systemd kmod e2fsprogs dpkg-dev
 DEB_DEMO = $(DEB_LAB) $(DEB_HTTPS) jq rsync $(if $(LAB_VM),$(DEB_VM))
-DEB_INTEGRATION := $(DEB_HTTPS) iputils-ping dnsmasq-base e2fsprogs nodejs python3 rsync acl attr restic
+DEB_INTEGRATION := $(DEB_HTTPS) iputils-ping dnsmasq-base e2fsprogs python3 rsync acl attr restic
 DEB_TEST = $(DEB_UNIT) $(DEB_DEMO) $(DEB_INTEGRATION) $(DEB_VM) clang-22 clang-tidy-22 libclang-rt-22-dev clang-format gcc-12 shellcheck \
            docker-compose docker-registry libfaketime apache2-utils man-db iperf3 systemd-container openssh-server sudo \
-           ansible-core python3-apt python3-yaml python3-jsonschema python3-docker chromium chromium-driver python3-selenium fonts-dejavu-core npm \
+           ansible-core python3-apt python3-yaml python3-jsonschema python3-docker chromium chromium-driver python3-selenium fonts-dejavu-core \
            golang-go golang-cfssl flake8 mypy yamllint python3-typeshed python3-psycopg python3-psycopg-pool python3-redis \
            wrk python3-grpcio python3-websockets lintian drbd-utils btrfs-progs xfsprogs libarchive-tools ufw hcloud-cli gnupg
 .PHONY: deps-build deps-demo deps-check
@@ -283,6 +297,7 @@ deps-demo:
 # Only what the build needs is required, and it may come from elsewhere. A test whose program is missing is skipped.
 deps-check: own-build-folder
 	@! command -v dpkg-query >/dev/null || deploy/deps.sh $(DEB_BUILD) $(DEB_UNIT) || :
+	@deploy/compiler.sh $(CC) >/dev/null
 	@test/can_build.sh '$(PROTOC)' '$(PACKAGES) $(UNIT_PACKAGES)' $(CC) $(CPPFLAGS) $(CFLAGS)
 	@! test/cluster/lab probe 2>/dev/null || deploy/deps.sh $(DEB_LAB) $(DEB_INTEGRATION) || :
 

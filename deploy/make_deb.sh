@@ -52,6 +52,11 @@ make -s install DESTDIR="$work/skep" PREFIX=/usr ARCH="$arch"
 mv "$usr/share/zsh/site-functions" "$usr/share/zsh/vendor-completions" # where Debian's zsh looks
 "$DEB_HOST_GNU_TYPE-strip" --strip-unneeded --remove-section=.comment "$usr"/bin/* \
     "$usr/libexec/skep/skep-api" "$usr/libexec/skep/skep-gate" "$usr/libexec/skep/skep-tar"
+# Some compilers, such as conda-forge's, make programs look for libraries in the compiler's own folder.
+if readelf -d "$usr"/bin/* | grep -E -m 1 '\((RPATH|RUNPATH)\)' >&2; then
+    echo "A package must take its libraries from the system alone. Build it with the system's compiler: make deb CC=/usr/bin/gcc" >&2
+    exit 1
+fi
 gzip -9n "$usr"/share/man/man*/*
 # Only names and contents count, because the bytes of the archive may depend on the versions of tar and gzip.
 source_id=$({ tar -tf "$usr/share/skep/source.tar.gz" && tar -xOf "$usr/share/skep/source.tar.gz"; } | sha256sum | cut -c 1-16)

@@ -71,6 +71,7 @@ ifneq ($(CROSS),)
   CC := $(CPU)-linux-gnu-gcc
   export PKG_CONFIG_LIBDIR := /usr/lib/$(CPU)-linux-gnu/pkgconfig:/usr/share/pkgconfig# for the make that builds
 endif
+deb: export SKEP_PACKAGING := 1# for compiler.sh
 deb: own-build-folder
 	@deploy/deps.sh $(DEB_BUILD_FOR_ARCH) dpkg-dev
 	@$(MAKE) --no-print-directory programs

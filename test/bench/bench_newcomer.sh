@@ -15,7 +15,8 @@ seconds_of() {
     echo $((SECONDS - began))
 }
 
-head=$(git rev-parse HEAD) && make -s deps-demo deps-check && base=$(seconds_of "$RELEASE_0_5" -j"$(nproc)") || exit
+head=$(git rev-parse HEAD) && make -s deps-demo deps-check || exit
+base=$(MAKEFLAGS=WARNINGS=-Wall seconds_of "$RELEASE_0_5" -j"$(nproc)") || exit # without its -Werror
 echo "make -j$(nproc) of 0.5.0: $base s"
 for row in "-j$(nproc):0.7" demo:1.3 check:2; do
     took=$(seconds_of "$head" "${row%:*}") || exit

@@ -42,6 +42,7 @@ release_build() {
 release_build_locked() {
     local dir said targets=(programs) name=$1${2:+-$2} flags=(CFLAGS="$RELEASE_CFLAGS")
     [ -z "${2:-}" ] || flags=()
+    flags+=(WARNINGS=-w) # A later compiler has new warnings, which are errors in early releases.
     case $1 in "$RELEASE_0_1" | "$RELEASE_0_2") targets=(build/release/{managerd,agentd,ctl,skep-gate}) ;; esac
     dir=$root/build/released/$name
     if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
