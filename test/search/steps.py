@@ -337,7 +337,7 @@ class Steps:
         if result.status == 0 and ('Left out' in result.text or 'Run the check' not in result.text):
             self.fail('data', f'the drill has passed without a service or its check: {result.last_line}')
         if self.scene.is_alone:
-            self.find_drill_remains(0)
+            self.find_drill_remains(15)
         else:  # after its host is back
             self.scene.mends.insert(0, lambda: self.find_drill_remains(120))
         self.scene.is_safe = True
