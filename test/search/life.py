@@ -49,8 +49,9 @@ class Life(Steps):
         self.is_unshared = 'unshared' in script.traits and 'unshared_edits' in app
         if self.is_unshared:
             self.app = app | {'edits': app.get('edits', []) + app['unshared_edits']}
-        if self.is_protected and 'protected_edits' in app:
-            self.app = self.app | {'edits': self.app.get('edits', []) + app['protected_edits']}
+        if 'released' not in script.traits:
+            edits = app.get('new_edits', []) + app.get('protected_edits', []) * self.is_protected
+            self.app = self.app | {'edits': self.app.get('edits', []) + edits}
         self.server = f'{self.name}_{app["server"]}'
         self.failures, self.commands = [], []
         self.number, self.visitors = 0, None

@@ -13,7 +13,7 @@ KEYS = {'route': str, 'server': str, 'scales': str, 'database': str, 'volume': s
         'release': str, 'built': bool, 'setting': str, 'seamless': bool, 'rolled_back': bool}
 OPTIONAL_KEYS = {'migrations': dict, 'websocket': str, 'install': str, 'base': str, 'edits': list, 'mirror_edits': list,
                  'protected_edits': list, 'unshared_edits': list, 'stored': str, 'waits': bool, 'stream': str,
-                 'fetched': str}
+                 'fetched': str, 'new_edits': list}
 
 
 def read_app(path):

@@ -4,7 +4,8 @@ import re
 from dataclasses import dataclass, replace
 
 LENGTH = 25
-TRAITS = ('protected', 'terminal', 'unshared')
+TRAITS = ('protected', 'terminal', 'unshared', 'released')  # the last is never drawn
+NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data'}  # the latest release lacks their commands
 ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
@@ -48,7 +49,7 @@ def parse(text):
         elif header and ACTION.fullmatch(parts[1]) and ACTION.fullmatch(parts[3] or 'up'):
             steps.append(Step(parts[1], parts[3] or '', int(parts[2] or 0), line.endswith(ADVICE)))
         elif line:
-            expected = 'a step' if header else '"application NAME [protected] [terminal] [unshared]"'
+            expected = 'a step' if header else '"application NAME [protected] [terminal] [unshared] [released]"'
             raise ValueError(f'line {number}: {line!r} is not {expected}; see test/search/README.md')
     if not steps:
         raise ValueError('a script needs an application and at least one step')
@@ -136,7 +137,7 @@ class Drawing:
         if kind == 'join':
             second = self.pick([(1, ''), (1, self.one_of('fault', *(f'{name} new' for name in self.faults))),
                                 (4, lambda: self.pick(self.trouble()))])
-        elif kind in ('release', 'migrate', 'edit', 'scale', 'rollback', 'kill-client', 'backup'):
+        elif kind in ('release', 'migrate', 'edit', 'scale', 'rollback', 'kill-client', 'backup', 'drill'):
             second = self.pick([(4, ''), (1, lambda: self.pick(self.trouble()))])
         self.has_spare = kind == 'remove' or self.has_spare and kind != 'join'
         self.quiet_steps = 6 if kind == 'traffic' else self.quiet_steps
@@ -152,6 +153,13 @@ def draw(seed, apps, faults, harmless=False):
     drawing = Drawing(dice, apps[name], faults)
     steps = (Step(drawing.pick(drawing.harmless())) if harmless else drawing.step() for _ in range(LENGTH))
     return Script(name, traits, tuple(steps))
+
+
+def for_latest_release(script):
+    """Returns the script as a team's own scripts would have run it before this version."""
+    traits = [trait for trait in script.traits if trait == 'protected']
+    steps = [step for step in script.steps if not {step.first, step.second} & NEW_ACTIONS]
+    return replace(script, traits=(*traits, 'unshared', 'released'), steps=tuple(steps))
 
 
 def shorten(script, still_fails):

@@ -112,7 +112,7 @@ def live(script, options, out):
 
 def compare(script, options, out):
     """Plays a script on the latest release too, and prints what a team's own scripts would notice."""
-    script = replace(script, traits=tuple(trait for trait in script.traits if trait != 'terminal'))
+    script = scripts.for_latest_release(script)
     released = run('bash', '-c', 'here=test/cluster; . $here/lib/releases.sh; release_build $LATEST_RELEASE', cwd=ROOT)
     lives = [play(script, options, out / 'released', released), play(script, options, out / 'present')]
     former, present = ({(number, *judge.comparable(str(result))): result for number, result in life.commands}

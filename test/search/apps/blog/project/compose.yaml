@@ -13,8 +13,6 @@ services:
       test: ["CMD", "mysqladmin", "ping", "-h", "127.0.0.1", "--silent"]
       interval: 5s
       retries: 10
-    x-skep:
-      backup_check: mysql -u wordpress -p"$$MYSQL_PASSWORD" wordpress -e 'select post_type from wp_posts' | grep -m 1 entry
 
   wordpress:
     image: wordpress:lab

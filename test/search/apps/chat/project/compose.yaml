@@ -35,7 +35,6 @@ services:
     restart: unless-stopped
     volumes:
       - redis_data:/data
-    x-skep: {backup_check: "redis-cli exists waiting done | grep '[12]'"}
 
 volumes:
   redis_data:
