@@ -139,6 +139,15 @@ const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t n
     return found;
 }
 
+bool revisions_batch_has_backup(const Skep__History *h, uint64_t batch)
+{
+    for (size_t i = 0; batch != 0 && i < h->n_entries; i++) {
+        if (h->entries[i]->batch == batch && h->entries[i]->backup_id[0] != '\0')
+            return true;
+    }
+    return false;
+}
+
 const char *revisions_stack_name(const Skep__ServiceSpec *spec)
 {
     const char *name = NULL;
@@ -489,7 +498,8 @@ static Skep__HistoryEntry *open_revision(struct recording *r, Skep__History *h)
     like.author = origin->author;
     like.batch = origin->batch;
     like.commit = origin->commit;
-    like.backup_id = origin->backup_id;
+    if (!revisions_batch_has_backup(h, origin->batch)) /* it fits only what served before it */
+        like.backup_id = origin->backup_id;
     if (r->added != NULL && (r->added->cause == SKEP__HISTORY_ENTRY__CAUSE__UPGRADE ||
                              r->added->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)) {
         like = *r->added;

@@ -25,6 +25,8 @@ bool revisions_same_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b)
 bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* Returns the release whose backup has the data that a stack's revision last served, or NULL. */
 const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t number);
+/* A release has several revisions if another change interrupts it, or the judge repeats it. */
+bool revisions_batch_has_backup(const Skep__History *h, uint64_t batch);
 /* Makes the transaction's revision record a backup. */
 void store_tx_backup(struct store_tx *tx, const char *backup_id);
 

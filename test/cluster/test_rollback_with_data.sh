@@ -1,8 +1,8 @@
 #!/bin/bash
 # A release that runs a migration is backed up first, also by a deployer. After failed releases, the advice returns to the
-# code and the data from before the first of them.
+# code and the data from before the first of them. A stack gets the backup for a changed image.
 # lab: own
-# seconds: 150
+# seconds: 210
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/backups.sh"
 trap 'lab down; rm -rf "$outside"' EXIT
@@ -44,7 +44,7 @@ refuses "a failed release names the return" 'rollback --to 1 --with-data wiki' p
 give_note wiki_app after
 release 3
 refuses "so does its failed correction" 'rollback --to 1 --with-data wiki' project_up wiki
-check "and the problem" has_problem '.*rollback --to 1 --with-data wiki'
+check "and the problem, with the later backup" has_problem '.*rollback --to 1 --with-data wiki.*has later writes'
 refuses "a script needs --yes" 'gives up all writes since' ctl stack rollback --to 1 --with-data wiki </dev/null
 refuses "the present revision has no backup" 'made no backup' ctl stack rollback --to 3 --with-data --yes wiki
 check "the return" ctl stack rollback --to 1 --with-data --yes wiki
@@ -86,4 +86,47 @@ check "that return" ctl stack rollback --to 6 --with-data --yes wiki
 eventually 60 "serves the former data" started_with wiki_app second
 same "untouched" 1 "$(in_keeper wiki_app 'sort -u /data/schemas')"
 eventually 60 "and ends the problems" has_no_update_problem
+
+# The line stands in the first of two files. The service has a volume and a folder, and its release adds a volume.
+mkdir "$outside/files"
+project_file blog <<END
+x-skep: {backup_before_release: true}
+services:
+  app:
+    <<: *keeper
+    volumes: ["posts:/data", "$outside/files:/files"]
+    deploy: {placement: {constraints: [node.hostname==m1]}}
+volumes: {posts: , cache: }
+END
+# deploy_blog SERVICES [OPTION...]
+deploy_blog() {
+    echo "{x-skep: {protect: false}, services: {$1}}" >"$outside/blog/more.yaml"
+    ctl stack deploy --detach=false --prune --resolve-image never -c "$outside/blog/compose.yaml" -c "$outside/blog/more.yaml" "${@:2}" blog
+}
+next='app: {image: "busybox:next", volumes: ["cache:/cache"]}'
+check "another image" lab docker m1 build -t busybox:next - <<<$'FROM busybox\nLABEL release=next'
+check "a stack" deploy_blog 'app: {}'
+says_not "a changed setting needs no backup" 'Backing up' deploy_blog 'app: {environment: [A=1]}'
+give_note blog_app before
+check "a file in the folder" in_keeper blog_app 'echo before >/files/note'
+check "a slow backup of another service" keeper slow --mount src=slow,dst=/data --backup-dump 'sleep 8; echo done'
+give_note slow any
+check "begins" ctl backup run --detach
+says "a changed image waits for it" 'Waiting for another backup' deploy_blog "$next"
+give_note blog_app after
+check "a later file" in_keeper blog_app 'echo after >/files/note'
+says "the return leaves the newer volume" 'blog_cache is not in the backup' ctl stack rollback --to 2 --with-data --dry-run blog
+check "a return" ctl stack rollback --to 2 --with-data --yes --detach blog
+check "loses its leader" eval 'lab stop m1 managerd && lab start m1 managerd && lab settle'
+eventually 90 "and brings the volume back" started_with blog_app before
+same "and the folder" before "$(in_keeper blog_app 'cat /files/note')"
+says_not "and the image" next ctl service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' blog_app
+
+check "a dump that fails" deploy_blog 'app: {x-skep: {backup_dump: exit 3}}'
+refuses "stops a release" 'nothing was deployed' deploy_blog "$next"
+loose="loose: {image: busybox, volumes: ['$outside/loose:/loose'],
+    deploy: {replicas: 0, placement: {constraints: [node.hostname==none]}}}"
+check "a folder without a host" deploy_blog "app: {}, $loose"
+refuses "stops it too" 'nothing was deployed.*it lacks .*loose' deploy_blog "$next, $loose"
+says_not "unless it asks for no backup" 'Backing up' deploy_blog "$next, $loose" --no-backup
 finish

@@ -76,21 +76,18 @@ static const char *options_of(struct scan *s, struct way w)
                         w.to->number);
 }
 
-/* Returns the last revision that worked before a release with a backup, or 0. The leader's own
- * revisions have no batch. They and the failed ones have served changed data. */
+/* Returns the last revision that did not fail and whose data a release has backed up, or 0. The
+ * search ends at a return with data, and at a user's release without a backup. */
 static uint64_t find_served(const Skep__History *h)
 {
-    bool has_backup = false;
-
     for (size_t i = h != NULL ? h->n_entries : 0; i-- > 0;) {
         const Skep__HistoryEntry *e = h->entries[i];
-        bool has_data = e->backup_id[0] != '\0';
+        bool lacks_backup = e->batch != 0 && !revisions_batch_has_backup(h, e->batch);
 
-        if (has_backup && (e->batch != 0 || has_data) && !revision_holds_failure(h, e))
+        if (revisions_backup_of(h, e->number) != NULL && !revision_holds_failure(h, e))
             return e->number;
-        if (has_data ? e->restores != 0 : e->batch != 0 && !e->scaling && e->restores == 0)
+        if (e->restores != 0 ? e->backup_id[0] != '\0' : lacks_backup && !e->scaling)
             break;
-        has_backup |= has_data;
     }
     return 0;
 }
@@ -106,7 +103,7 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
     const Skep__HistoryEntry *next = revisions_backup_of(h, find_served(h));
     char time[TEXT_TIME_MAX];
 
-    if (next == NULL)
+    if (h == NULL || next == NULL)
         return;
     const Skep__BackupRun *run =
         (const Skep__BackupRun *)store_get(s->store, SKEP__KIND__KIND_BACKUP_RUN, next->backup_id);
@@ -119,6 +116,13 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
                  run != NULL
                      ? text_format_time(time, run->started_at - run->started_at % TEXT_NS_PER_S)
                      : arena_printf(&a, "the backup before revision %" PRIu64, next->number));
+    for (size_t i = h->n_entries - 1; h->entries[i] != next; i--) {
+        if (h->entries[i]->backup_id[0] == '\0')
+            continue;
+        scan_explain(s, p, "Backup %.12s has later writes, but a failed release preceded it",
+                     h->entries[i]->backup_id);
+        break;
+    }
 }
 
 /* A stack goes back as a whole, unless that would also undo other releases. */

@@ -258,3 +258,97 @@ TEST(a_deployer_gets_only_the_requests_of_its_role)
 
     ck_assert(seen->open[0]->remedy != NULL && seen->open[1]->remedy == NULL);
 }
+
+/* ---- the rollback with data ---- */
+
+/* Sends a service as a part of the release that has made this backup. */
+static void send_after(int backup, const char *name, const char *image, const char *more)
+{
+    store_tx_author(w->tx, "ann", (uint64_t)backup);
+    store_tx_backup(w->tx, arena_printf(&arena, "backup%d", backup));
+    send(name, image, more);
+}
+
+static uint64_t last_revision(void)
+{
+    const Skep__History *h = revisions_of_stack(w->store, "shop");
+
+    return h->entries[h->n_entries - 1]->number;
+}
+
+static void returns_with_data_to(uint64_t number, const char *name, bool names_later_backup)
+{
+    const Skep__Problem *p = problem(name, "update-failed") ?: problem(name, "update-rolled-back");
+
+    ck_assert_ptr_nonnull(p);
+    contains(p->explanation, arena_printf(&arena, "--to %d --with-data", (int)number));
+    ck_assert_int_eq(strstr(p->explanation, "Backup backup2 has") != NULL, names_later_backup);
+}
+
+TEST_LOOP(a_version_that_was_taken_back_to_keeps_its_writes, 0, 2)
+{
+    const uint64_t first = last_revision();
+
+    protect(_i == 0);
+    send_after(1, "worker", "crash-1:2", _i == 0 ? "" : "update.failure_action=FAILURE_ROLLBACK");
+    visit(120);
+    has_image("worker", "worker:1");
+    returns_with_data_to(first, "worker", false);
+    const uint64_t served = last_revision();
+
+    protect(false);
+    send_after(2, "worker", "crash-1:3", "");
+    visit(30);
+    returns_with_data_to(served, "worker", false);
+}
+
+TEST(a_return_past_two_failed_releases_names_the_later_backup)
+{
+    const uint64_t first = last_revision();
+
+    protect(false);
+    send_after(1, "worker", "crash-1:2", "");
+    visit(30);
+    send_after(2, "worker", "crash-1:3", "");
+    visit(30);
+    returns_with_data_to(first, "worker", true);
+}
+
+TEST(a_rollback_that_was_undone_is_no_place_to_return_to)
+{
+    send("migrate", "exit-1:1", ONCE);
+    ends_as(RELEASE(PASSED), "");
+    const uint64_t first = last_revision();
+
+    send_after(1, "migrate", "exit-1:2", ONCE);
+    send_after(1, "web", "slow-20:2", WEB);
+    broken = "web:1";
+    visit(8);
+    send_after(1, "worker", "crash-1:2", "");
+    await_rollback();
+    ends_as(RELEASE(FAILED), "worker");
+    visit(60);
+    returns_with_data_to(first, "worker", false);
+}
+
+TEST(half_of_an_interrupted_release_is_no_place_to_return_to)
+{
+    const uint64_t first = last_revision();
+
+    protect(false);
+    send_after(1, "web", "web:2", WEB);
+    send("extra", "extra:1", "");
+    send_after(1, "worker", "crash-1:2", "");
+    visit(30);
+    returns_with_data_to(first, "worker", false);
+}
+
+TEST(a_release_without_a_backup_gets_no_return_with_data)
+{
+    protect(false);
+    send_after(1, "worker", "worker:2", "");
+    visit(30);
+    store_tx_author(w->tx, "ann", 2);
+    deploy("worker", "crash-1:3", "");
+    ck_assert_ptr_null(strstr(problem("worker", "update-failed")->explanation, "--with-data"));
+}
