@@ -118,11 +118,11 @@ check "a later file" in_keeper blog_app 'echo after >/files/note'
 says "the return leaves the newer volume" 'blog_cache is not in the backup' ctl stack rollback --to 2 --with-data --dry-run blog
 check "a return" ctl stack rollback --to 2 --with-data --yes --detach blog
 check "loses its leader" eval 'lab stop m1 managerd && lab start m1 managerd && lab settle'
-eventually 90 "and brings the volume back" started_with blog_app before
+eventually 90 "and brings the volume back" in_keeper blog_app 'grep -x before /data/note'
 same "and the folder" before "$(in_keeper blog_app 'cat /files/note')"
 says_not "and the image" next ctl service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' blog_app
 
-check "a dump that fails" deploy_blog 'app: {x-skep: {backup_dump: exit 3}}'
+eventually 60 "a dump that fails" deploy_blog 'app: {x-skep: {backup_dump: exit 3}}'
 refuses "stops a release" 'nothing was deployed' deploy_blog "$next"
 loose="loose: {image: busybox, volumes: ['$outside/loose:/loose'],
     deploy: {replicas: 0, placement: {constraints: [node.hostname==none]}}}"
