@@ -46,6 +46,7 @@ struct backups {
     struct backup_thread *threads;
     struct loop_timer timer;
     struct needs needs;
+    char *ledgers;        /* their folder */
     uint64_t uploaded_ms; /* 0: no placeholders are kept */
     uint64_t sweep_due_ms;
 };
@@ -172,6 +173,8 @@ static void serve(void *ctx)
 
 static void thread_free(struct backups *b, struct backup_thread *t)
 {
+    if (t->first->mirror_lost) /* it may have saved a ledger since backups_let_go() */
+        volumes_expire(b->ledgers, 0);
     for (struct backup_job *job = t->first; job != NULL; job = job->next) {
         job->thread = NULL;
         CONTAINER_OF(job, struct entry, job)->ended = true;
@@ -361,6 +364,7 @@ static void backups_let_go(struct agent *ag, const char *mirror_id)
 {
     struct backups *b = ag->backups;
 
+    volumes_expire(b->ledgers, 0); /* its next host may lose change times in a power cut */
     for (struct entry *en = b->entries; en != NULL; en = en->next) {
         if (en->job.thread == NULL || strcmp(en->job.spec->mirror_id, mirror_id) != 0)
             continue;
@@ -396,10 +400,8 @@ void backups_sweep(struct backups *b, bool has_repository, uint64_t now_ms)
 
     if (b->threads != NULL || now_ms < b->sweep_due_ms)
         return;
-    CLEANUP_FREE char *ledgers = xasprintf("%s/" LEDGERS_FOLDER, b->o.state_dir);
-
     b->sweep_due_ms = now_ms + SWEEP_EVERY_MS;
-    volumes_expire(ledgers, has_repository ? LEDGERS_KEEP_S : 0);
+    volumes_expire(b->ledgers, has_repository ? LEDGERS_KEEP_S : 0);
     if (b->uploaded_ms == 0 ||
         (has_repository && (now_ms - b->uploaded_ms) / 1000 < VOLUMES_PLACEHOLDERS_KEEP_S))
         return;
@@ -434,6 +436,7 @@ struct backups *backups_new(const struct backups_options *o)
     struct backups *b = xcalloc(1, sizeof(*b));
 
     b->o = *o;
+    b->ledgers = xasprintf("%s/" LEDGERS_FOLDER, o->state_dir);
     return b;
 }
 
@@ -455,6 +458,7 @@ void backups_free(struct backups *b)
     }
     forget_canceled(b);
     loop_timer_cancel(b->o.loop, &b->timer);
+    free(b->ledgers);
     free(b);
 }
 

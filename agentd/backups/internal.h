@@ -69,6 +69,8 @@ void backup_stop_former_command(struct backup_job *job);
 /* Uploads the snapshot in the job's status, and gives it its id. */
 int backup_snapshot(struct backup_job *job, const struct volumes_view *view,
                     struct err *e) MUST_CHECK;
+/* Tries to untag the source's last snapshot. `forget` would fail while other nodes upload. */
+void backup_withdraw(struct volumes_source *source);
 
 /* ---- links.c ---- */
 

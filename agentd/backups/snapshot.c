@@ -14,6 +14,7 @@
 
 #include "common/fd.h"
 #include "common/folder.h"
+#include "common/log.h"
 #include "common/restic/snapshots.h"
 #include "common/spawn.h"
 
@@ -133,7 +134,7 @@ static int run(struct backup_job *job, const struct volumes_view *view, const ch
     const struct restic_command c = { .args = arguments(job, view, parent),
                                       .prepare = child_prepare,
                                       .ctx = &root };
-    struct restic_summary summary;
+    struct restic_summary summary = {};
     int rc = plan_root(job, view->fd, &root, e);
 
     if (rc < 0)
@@ -144,11 +145,11 @@ static int run(struct backup_job *job, const struct volumes_view *view, const ch
     rc = backup_wait_restic(job, r, view->disk, e);
     if (rc == 0)
         rc = restic_read_summary(buf_str(restic_output(r)), &summary, e);
-    else if (view->draft && view->disk == NULL &&
-             restic_read_summary(buf_str(restic_output(r)), &summary, NULL) == 0)
+    else if (restic_read_summary(buf_str(restic_output(r)), &summary, NULL) == 0 && view->draft &&
+             view->disk == NULL)
         rc = 0; /* files have vanished */
     restic_free(r);
-    if (rc == 0) {
+    if (summary.snapshot_id[0] != '\0') { /* restic may make a snapshot although it fails */
         s->id = arena_strdup(&job->arena, summary.snapshot_id);
         job->status.added_bytes += summary.added_bytes;
         job->reused_count = summary.unmodified_count;
@@ -171,4 +172,18 @@ int backup_snapshot(struct backup_job *job, const struct volumes_view *view, str
     if (view->disk == NULL)
         return run(job, view, "", e);
     return rc == -ERR_NO_SPACE || rc == -ERR_BUSY ? rc : -ERR_CORRUPT;
+}
+
+void backup_withdraw(struct volumes_source *source)
+{
+    struct backup_job *job = source->ctx;
+    const char *id = job->status.snapshots[0]->id;
+    const struct restic_command c = { .args = RESTIC_ARGS("tag", "--no-lock", "--remove",
+                                                          RESTIC_TAG_COMPLETE, id) };
+    struct restic *r = id[0] != '\0' ? backup_start_restic(job, c) : NULL;
+    struct err e = {};
+
+    if (r != NULL && backup_wait_restic(job, r, NULL, &e) < 0)
+        log_warn("backup.withdraw", "snapshot=%s error=\"%s\"", id, e.message);
+    restic_free(r);
 }

@@ -135,7 +135,8 @@ static void upload_group(struct backup_job *first, size_t count, const char *scr
                                                          first->o->state_dir),
                                  .cancel_fd = backup_cancel_fd(first),
                                  .arena = &first->arena,
-                                 .read = read_source };
+                                 .read = read_source,
+                                 .withdraw = backup_withdraw };
 
     for (struct backup_job *job = first; job != NULL; job = job->next) {
         struct volumes_source *s = &q.sources[q.count++];

@@ -74,10 +74,12 @@ PRINTF(1, 2) static inline void sh(const char *format, ...)
     ck_assert_msg(result == 0, "failed: %s", script);
 }
 
-/* Compares contents and all metadata, with other programs than rsync. */
+/* Compares contents and all metadata, with other programs than rsync.
+ * Btrfs does not count the links of a folder. */
 static inline void expect_equal(const char *x, const char *y)
 {
-    sh("show() (cd $1; find . -printf '%%p %%y %%m %%U %%G %%T@ %%n %%l\\n' | sort\n"
+    sh("show() (cd $1; find . -printf '%%p %%y %%m %%U %%G %%T@ %%l' \\\n"
+       "    \\( -type d -o -printf ' %%n' \\) -printf '\\n' | sort\n"
        "  find . -type f -exec md5sum {} + | sort\n"
        "  find . | sort | xargs -d '\\n' getfattr -h -d -m - -e hex)\n"
        "show %s >x.txt; show %s >y.txt; diff x.txt y.txt",

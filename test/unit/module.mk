@@ -36,6 +36,7 @@ $(UNIT_MAIN) $(UNIT_SOURCES:%.c=$(B)/obj/%.o): $(B)/obj/%.o: %.c $(B)/compile-fl
 $(B)/unit/test_raft_calls: SKEP_LDFLAGS += -Wl,--wrap=incoming_reply -Wl,--wrap=incoming_fail
 $(B)/unit/test_leader: SKEP_LDFLAGS += -Wl,--wrap=incoming_fail
 $(B)/unit/test_parts: SKEP_LDFLAGS += -Wl,--wrap=call_fail
+$(B)/unit/test_backup_changes: SKEP_LDFLAGS += -Wl,--wrap=clock_wall_ns
 # The kernel appears unable to encrypt.
 $(B)/unit/test_encrypt: SKEP_LDFLAGS += -Wl,--wrap=wg_open -Wl,--wrap=xfrm_probe
 # HAProxy appears to miss a command, and to check its files slowly.

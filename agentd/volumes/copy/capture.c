@@ -304,6 +304,8 @@ static int read_copy(struct capture *c, const struct scan *scan, struct err *e)
         rc = ledger_settle(&c->ledgers[i], &c->job, copy_path(c, i), c->sources[i], e);
     for (size_t i = 0; rc == 0 && i < c->count; i++)
         keep_placeholders(c, i);
+    for (size_t i = 0; rc < 0 && i < c->count; i++)
+        c->q->withdraw(c->sources[i]);
     mirror_free(TAKE_PTR(c->mirror));
     return rc;
 }

@@ -191,6 +191,7 @@ struct volumes_capture {
     struct arena *arena;
     /* May be called several times for a source; the last call counts. */
     int (*read)(struct volumes_source *source, const struct volumes_view *view, struct err *e);
+    void (*withdraw)(struct volumes_source *source); /* its copy may have been stored with zeros */
 };
 
 /* Removes the entries of a cache's folder that have not changed for at least that long. */

@@ -5,7 +5,10 @@
 #include <sys/mman.h>
 
 #include "agentd/backups/backups.h"
+#include "agentd/part/part.h"
 #include "common/buf.h"
+#include "common/clock.h"
+#include "common/text.h"
 
 FILE_NEEDS("root rsync restic");
 
@@ -46,7 +49,20 @@ static struct backups_options options;
 static struct backups *backups;
 static struct prng prng;
 static char *parent, *mapped;
+static const char *bound_file; /* is backed up instead of the volume */
 static unsigned nights, change_count;
+static int64_t clock_back_ns;
+
+extern const struct agent_part agent_backups_part;
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+typeof(clock_wall_ns) __wrap_clock_wall_ns, __real_clock_wall_ns;
+
+int64_t __wrap_clock_wall_ns(void)
+{
+    return __real_clock_wall_ns() - clock_back_ns;
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void ignore(void *ctx)
 {
@@ -91,6 +107,8 @@ static void setup(void)
                                         .on_status = ignore };
     a.options.quiet_ms = 1;
     parent = (char *)"";
+    bound_file = NULL;
+    clock_back_ns = 0;
     answer(&a, LIST, 200, WRITER("paused"));
     restart_agent();
 }
@@ -139,8 +157,9 @@ static void begin_backup(void)
     Skep__BackupJob *job = MESSAGE_NEW(&arena, backup_job);
     Skep__BackupItem *item = MESSAGE_NEW(&arena, backup_item);
 
-    item->type = SKEP__BACKUP_ITEM__TYPE__VOLUME;
-    item->name = (char *)"db";
+    item->type =
+        bound_file != NULL ? SKEP__BACKUP_ITEM__TYPE__FOLDER : SKEP__BACKUP_ITEM__TYPE__VOLUME;
+    item->name = (char *)(bound_file != NULL ? bound_file : "db");
     item->path = (char *)"/skep/db";
     job->id = arena_printf(&arena, "%u", ++nights);
     job->parent_id = parent;
@@ -151,6 +170,7 @@ static void begin_backup(void)
     job->step->action = SKEP__BACKUP_STEP__ACTION__UPLOAD;
     job->step->snapshot = MESSAGE_NEW(&arena, backup_snapshot);
     job->step->snapshot->item = item;
+    job->step->snapshot->sequence = nights;
     backups_set_jobs(backups, &job, 1);
 }
 
@@ -177,7 +197,10 @@ static bool night(const char *late)
     succeeds(s->error);
     parent = arena_strdup(&arena, s->snapshots[0]->id);
     sh("rm -rf out; " RESTIC "restore --no-lock --target out %s >/dev/null", parent);
-    expect_equal(DATA, "out/skep/db");
+    if (bound_file != NULL)
+        sh("cmp %s out/skep/db", bound_file);
+    else
+        expect_equal(DATA, "out/skep/db");
     sh("[ ! -d " KEPT " ] || ! find " KEPT " -type f -exec cat {} + | tr -d '\\0' | grep -q ''");
     return has_read;
 }
@@ -216,6 +239,56 @@ static bool busy_night(void)
 {
     change("echo $n >busy");
     return night(NULL);
+}
+
+/* Plain restic must not take a rejected snapshot for a backup. */
+static void expect_one_complete(void)
+{
+    sh("[ $(" RESTIC "snapshots --no-lock --json --tag complete,sequence=%u |"
+       " grep -o short_id | wc -l) = 1 ]",
+       nights);
+}
+
+TEST(a_rejected_snapshot_loses_its_tag)
+{
+    ck_assert(busy_night());
+    sh("touch " KEPT "/*/*/x/f");
+    ck_assert(busy_night());
+    expect_one_complete();
+    /* Now restic itself reports an error, but it still makes a snapshot. */
+    sh("rm -r $(find repository/data -type f -size +1M); " RESTIC "rebuild-index >/dev/null 2>&1");
+    ck_assert(busy_night());
+    expect_one_complete();
+}
+
+TEST(a_single_bound_file_is_read_only_when_it_has_changed)
+{
+    bound_file = arena_printf(&arena, "%s/single", dir);
+    answer(&a, "GET /volumes?", 200, "{\"Volumes\":[]}");
+    sh("cp " DATA "/old single");
+    ck_assert(night(NULL));
+    let_files_age();
+    ck_assert(night(NULL)); /* it was too new to be trusted */
+    ck_assert(!night(NULL));
+    restart_agent();
+    ck_assert(!night(NULL));
+    change("tamper $OLDPWD/single");
+    ck_assert(night(NULL));
+    restart_agent();
+    change("tamper $OLDPWD/single");
+    ck_assert(night(NULL));
+}
+
+TEST(files_from_the_future_are_read)
+{
+    ck_assert(busy_night());
+    clock_back_ns = 3600 * TEXT_NS_PER_S;
+    change("tamper x/f");
+    ck_assert(busy_night());
+    change("tamper x/f");
+    clock_back_ns = 0;
+    ck_assert(busy_night());
+    ck_assert(!busy_night());
 }
 
 TEST(zeros_are_not_stored_when_the_parent_or_the_cache_fails)
@@ -259,6 +332,8 @@ TEST(nothing_is_trusted_after_a_boot_a_move_or_a_backup_that_did_not_count)
     parent = counted;
     ck_assert(busy_night());
     sh("[ $(ls -d " KEPT "/*/* | wc -l) = 1 ]; echo other >boot; mount --bind boot " BOOT_ID);
+    ck_assert(busy_night());
+    agent_backups_part.let_go(&(struct agent){ .backups = backups }, "mirror");
     ck_assert(busy_night());
     change("tamper y/f; cp -a . ../moved; rm -r ./*; mv ../moved/* .; rmdir ../moved");
     ck_assert(busy_night());
