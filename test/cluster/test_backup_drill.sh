@@ -74,7 +74,7 @@ tasks=$(ctl service ps -q shop_db shop_app)
 check "a drill passes" drill
 says "it names what it leaves out" "Left out: shop_watcher, because it uses the host's network" said
 says "and what depends on that" 'Left out: shop_pager, because it depends on shop_watcher' said
-eventually 30 "nothing is left" is_clean
+check "nothing is left" is_clean
 says "the list says so" "^shop: restored and started on [A-Z][a-z]+day, in .*backup $good.*left out: shop_" ctl backup ls
 address=$(lab ui m1)
 says "and so does the page" 'restored and started on' \
@@ -135,9 +135,10 @@ check "a backup that holds the check" ctl backup run
 check "a drill begins" ctl backup drill -d shop
 eventually 90 "its check runs" is_testing
 host=$(ctl service ps --format '{{.Node}}' "$(copy_of db)" | sed -n 1p)
+says_not "the copy is no obstacle in a plan" drill- ctl node update --dry-run --availability drain "$host"
 check "a drain does not wait for it" ctl node update --availability drain "$host"
 eventually 60 "it gives way" has_listed 'says nothing about the backup: it gave way'
-eventually 30 "and leaves nothing" is_clean
+check "and leaves nothing" is_clean
 check "the host is active" ctl node update --availability active "$host"
 check "another drill begins" ctl backup drill -d shop
 eventually 90 "its check runs" is_testing

@@ -429,7 +429,9 @@ static bool has_record(const struct recorder *r, const struct entry *listed)
  * node. The engine's volume there is then no volume of its own. */
 static bool is_in_transit(const struct recorder *r, const char *name)
 {
-    if (restore_holds_volume(r->env->store, name)) {
+    /* A list can arrive after a drill has removed both the volume and its record. */
+    if (restore_holds_volume(r->env->store, name) ||
+        (drill_owns(r->env->store, name) && r->in->request->since < store_version(r->env->store))) {
         r->in->again = true;
         return true;
     }
