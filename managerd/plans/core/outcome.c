@@ -10,6 +10,7 @@
 #include "common/model/reason.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/rebalance.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/spec.h"
 #include "managerd/plans/core/slots.h"
 
@@ -335,7 +336,8 @@ static Skep__PlanService *describe(const struct outcome *o, const struct record 
 {
     const Skep__Service *was = r->before.service, *now = store_service(o->store, was->id);
 
-    if ((!r->included && (r->busy || !r->touched)) || (r->is_new && now == NULL))
+    if ((!r->included && (r->busy || !r->touched)) || (r->is_new && now == NULL) ||
+        (!r->included && drill_owns(o->store, object_name(&was->base)))) /* it would give way */
         return NULL;
     Skep__PlanService *s = MESSAGE_NEW(a, plan_service);
 
