@@ -92,7 +92,6 @@ static void restore(struct backup_pass *p)
 {
     Skep__BackupRun view = SKEP__BACKUP_RUN__INIT;
 
-    view.type = RUN(DRILL);
     view.cancelled = p->run->drill->outcome != DRILL_OUTCOME(UNKNOWN);
     EACH_STEP (step, p->run) {
         if (step->action >= ACTION(FETCH) && step->action <= ACTION(DISCARD))
@@ -120,7 +119,7 @@ static bool is_well(const struct backup_pass *p, const Skep__Service *service)
 
     if (t == NULL || t->status->container == NULL || service->spec->task->restart->may_exit)
         return t != NULL && task_completed(t);
-    return task_serves(t) && !task_is_provisional(t) &&
+    return task_serves(t) && !task_is_provisional(t) && !t->status->unhealthy &&
            (t->status->container->has_health_check || has_taken(p, t->running_at, DRILL_STEADY_NS));
 }
 
@@ -134,11 +133,9 @@ static bool is_failing(const struct store *s, const Skep__Service *service, uint
 /* Without depends_on, a service may fail until another one has started. */
 static bool may_recover(const struct backup_pass *p, const Skep__BackupStep *failing)
 {
-    const struct store *s = p->env->store;
-
     EACH_STEP (step, p->run) {
         if (step->action == ACTION(AWAIT) && step->state == STATE(RUNNING) &&
-            !is_failing(s, store_service(s, step->service_ids[0]), 1))
+            !is_failing(p->env->store, store_service(p->env->store, step->service_ids[0]), 1))
             return true;
     }
     return !has_taken(p, failing->started_at, DRILL_GRACE_NS);
@@ -146,11 +143,10 @@ static bool may_recover(const struct backup_pass *p, const Skep__BackupStep *fai
 
 static void accept_service(struct backup_pass *p, Skep__BackupStep *step, bool is_checked)
 {
-    Skep__BackupDrill *d = p->run->drill;
-
     backup_step_enter_because(step, STEP_DONE, is_checked ? "" : "unchecked: it only kept running");
     if (!is_checked)
-        restore_list_add(p->arena, &d->unchecked, &d->n_unchecked, step->snapshot->item->name);
+        restore_list_add(p->arena, &p->run->drill->unchecked, &p->run->drill->n_unchecked,
+                         step->snapshot->item->name);
     EACH_STEP (other, p->run) {
         if (other->action == ACTION(AWAIT) && other->state == STATE(RUNNING))
             other->started_at = p->env->wall_ns; /* its grace begins anew */
@@ -320,12 +316,16 @@ static void remove_volume(struct backup_pass *p, const Skep__Volume *old)
 static void remove_created(struct backup_pass *p, const Skep__BackupStep *removal)
 {
     const struct store *s = p->env->store;
+    bool runs = false; /* its containers must not meet a later network that has the same number */
 
+    for (char **id = removal->service_ids; id < removal->service_ids + removal->n_service_ids; id++)
+        runs |= store_service(s, *id) != NULL || store_service_task_count(s, *id) > 0;
     for (size_t i = 0; i < removal->n_service_ids && !store_tx_full(p->tx); i++) {
         const char *id = removal->service_ids[i];
 
         for (size_t k = 0; k < ARRAY_LEN(created_kinds); k++) {
-            if (store_get(s, created_kinds[k], id) != NULL)
+            if (store_get(s, created_kinds[k], id) != NULL &&
+                !(runs && created_kinds[k] == SKEP__KIND__KIND_NETWORK))
                 store_tx_remove(p->tx, created_kinds[k], id, 0);
         }
         for (const Skep__Volume *v = volume_first_named(s, id); v != NULL;

@@ -1,7 +1,5 @@
 /* Plans the copy that a drill starts: its services, their data, and the one node that runs it. The
  * copy has its own network, volumes, secrets and configs, so it holds nothing of production. */
-#include <string.h>
-
 #include "common/assert.h"
 #include "common/message.h"
 #include "common/model/compose_rules.h"
@@ -38,6 +36,7 @@ struct copy {
     struct restore_range range;
     struct member members[SERVICES_MAX];
     size_t count;
+    bool has_data;
     struct restore_part parts[BACKUP_ITEMS_MAX];
     struct restore_plan plan;
     Skep__BackupStep *removal;
@@ -119,7 +118,7 @@ static void add_network(const struct backup_pass *p, const Skep__ServiceSpec *fr
         const ProtobufCMessage *network =
             store_get(p->env->store, SKEP__KIND__KIND_NETWORK, n->target);
 
-        if (network != NULL && strcmp(object_name(network), "host") == 0)
+        if (network != NULL && same(object_name(network), "host"))
             *ret_unfit = "it uses the host's network";
         for (size_t k = 0; k < n->n_aliases; k++)
             restore_list_add(p->arena, &own->aliases, &own->n_aliases, n->aliases[k]);
@@ -135,6 +134,7 @@ static Skep__ServiceSpec *drill_spec(const struct backup_pass *p, const Skep__Se
     Skep__ServiceSpec *spec = MESSAGE_NEW(a, service_spec);
     Skep__TaskSpec *task = spec->task = MESSAGE_NEW(a, task_spec);
     const char *stack = arena_printf(a, DRILL_STACK, p->run->id);
+    const bool hides_logs = from->task->log_driver && same(from->task->log_driver->name, "none");
 
     spec->annotations = MESSAGE_NEW(a, annotations);
     spec->annotations->name = drill_name(p, from->annotations->name);
@@ -151,7 +151,7 @@ static Skep__ServiceSpec *drill_spec(const struct backup_pass *p, const Skep__Se
     task->resources = MESSAGE_NEW(a, resource_requirements);
     task->resources->limits = from->task->resources != NULL ? from->task->resources->limits : NULL;
     task->log_driver = MESSAGE_NEW(a, driver);
-    task->log_driver->name = (char *)"json-file";
+    task->log_driver->name = (char *)(hides_logs ? "none" : "json-file");
     task->restart = MESSAGE_NEW(a, restart_policy);
     task->restart->delay = 2 * TEXT_NS_PER_S;
     task->restart->may_exit = runs_once(p->env->store, original);
@@ -183,19 +183,21 @@ static void add_volume(struct copy *c, struct member *m, Skep__Mount from, const
 
     for (const struct backup_item *it = c->p->all.items; it < c->p->all.items + c->p->all.count;
          it++) {
-        if (found == NULL && it->volume != NULL &&
-            (v != NULL ? it->volume == v : strcmp(it->item->name, name) == 0))
+        if (v == NULL && same(it->item->name, name))
+            v = it->volume;
+        if (v != NULL && it->volume == v)
             found = restore_newest(c->range, restore_find_path(c->s, &c->p->all, it, c->range));
     }
+    /* Volumes of one name on two nodes have different data. */
+    item->name = drill_name(c->p, v == NULL || v == volume_first_named(c->s, name) ? name : v->id);
     mount->type = SKEP__MOUNT__TYPE__VOLUME;
-    mount->source = item->name = drill_name(c->p, name);
+    mount->source = item->path = item->name;
     mount->target = from.target;
     mount->read_only = from.read_only;
     mount->volume_nocopy = from.volume_nocopy;
     mount->volume_subpath = from.volume_subpath;
     LIST_ADD(c->a, m->spec->task->container->n_mounts, m->spec->task->container->mounts, mount);
     item->type = ITEM(VOLUME);
-    item->path = item->name;
     item->disposable = finder_volume_use(c->s, &m->original, 1, name).disposable;
     if (found != NULL && m->spec->task->container->hostname[0] == '\0')
         m->spec->task->container->hostname = found->replica_hostname;
@@ -209,11 +211,11 @@ static void add_volume(struct copy *c, struct member *m, Skep__Mount from, const
     Skep__BackupSnapshot *snapshot = restore_snapshot_for(c->a, found, item);
 
     snapshot->description = (char *)""; /* it has the original's labels */
+    c->has_data |= !item->disposable;
     c->parts[c->plan.part_count++] = (struct restore_part){ .snapshot = snapshot, .group = "all" };
 }
 
-/* Adds the mounts, or with `only_checks` tells whether the service has one that cannot be copied.
- */
+/* Adds the mounts, or with `only_checks` finds one that cannot be copied. */
 static void add_mounts(struct copy *c, struct member *m, bool only_checks)
 {
     const Skep__ContainerSpec *from = m->original.spec->task->container;
@@ -229,16 +231,20 @@ static void add_mounts(struct copy *c, struct member *m, bool only_checks)
         if (mount->source[0] != '\0' &&
             (volume_uses_find(&uses, mount->source) == NULL || (v != NULL && v->remote)))
             m->unfit = arena_printf(c->a, "it mounts %.100s, which has no copy", mount->source);
-        else if (!only_checks && mount->type == SKEP__MOUNT__TYPE__TMPFS)
-            LIST_ADD(c->a, to->n_mounts, to->mounts, mount);
+        else if (mount->type != SKEP__MOUNT__TYPE__TMPFS && !volume_mount_is_local(mount))
+            m->unfit = arena_printf(c->a, "its mount at %.100s has no copy", mount->target);
         else if (!only_checks && mount->source[0] != '\0')
             add_volume(c, m, *mount, mount->source);
+        else if (!only_checks && (!volume_mount_is_local(mount) || m->original.n_volumes == 0))
+            LIST_ADD(c->a, to->n_mounts, to->mounts, mount); /* a tmpfs, or new with each task */
     }
-    for (size_t i = 0; !only_checks && i < m->original.n_volumes; i++) {
+    for (size_t i = 0; i < m->original.n_volumes; i++) {
         const Skep__ReplicaVolume *v = m->original.volumes[i];
         const struct volume_use *use = volume_uses_find(&uses, v->name);
 
-        if (use != NULL && use->anonymous)
+        if (v->slot == 0)
+            m->unfit = "it has an anonymous volume on each node";
+        else if (!only_checks && use != NULL && use->mount->source[0] == '\0')
             add_volume(c, m, (Skep__Mount){ .target = v->target, .volume_subpath = (char *)"" },
                        v->name);
     }
@@ -247,7 +253,7 @@ static void add_mounts(struct copy *c, struct member *m, bool only_checks)
 static bool is_in_copy(const struct copy *c, const char *name)
 {
     for (const struct member *m = c->members; m < c->members + c->count; m++) {
-        if (strcmp(object_name(&m->original.base), name) == 0)
+        if (same(object_name(&m->original.base), name))
             return m->unfit == NULL;
     }
     return false;
@@ -255,18 +261,15 @@ static bool is_in_copy(const struct copy *c, const char *name)
 
 static void leave_out_dependents(struct copy *c)
 {
-    for (size_t i = 0; i < c->count; i++) {
-        const Skep__ServiceSpec *spec = c->members[i].original.spec;
-        const char *absent = "";
+    for (struct member *m = c->members; m < c->members + c->count; m++) {
+        for (size_t i = 0; m->unfit == NULL && i < m->original.spec->n_depends_on; i++) {
+            const Skep__Dependency *d = m->original.spec->depends_on[i];
 
-        for (size_t k = 0; k < spec->n_depends_on; k++) {
-            if (!spec->depends_on[k]->optional && !is_in_copy(c, spec->depends_on[k]->service))
-                absent = spec->depends_on[k]->service;
+            if (d->optional || is_in_copy(c, d->service))
+                continue;
+            m->unfit = arena_printf(c->a, "it depends on %s", d->service);
+            leave_out_dependents(c); /* an earlier service may depend on this one */
         }
-        if (absent[0] == '\0' || c->members[i].unfit != NULL)
-            continue;
-        c->members[i].unfit = arena_printf(c->a, "it depends on %s", absent);
-        i = SIZE_MAX; /* an earlier service may depend on this one */
     }
 }
 
@@ -318,8 +321,6 @@ static const Skep__Node *choose_node(struct copy *c)
             most = score;
         }
     }
-    if (best == NULL)
-        drill_decide(c->p, DRILL_OUTCOME(UNTRIED), "no node has room for the copy");
     return best;
 }
 
@@ -427,7 +428,6 @@ static int create_objects(struct copy *c, struct err *e)
 
     for (size_t i = 0; i < c->plan.part_count; i++)
         c->parts[i].node_id = c->removal->node_id;
-    c->plan.parts = c->parts;
     const Skep__BackupRun *restore = restore_new_run(c->p->env, c->a, &c->plan);
 
     for (size_t i = 0; i < restore->n_steps; i++)
@@ -438,14 +438,12 @@ static int create_objects(struct copy *c, struct err *e)
     return rc;
 }
 
-/* Volumes may have their own schedules, so this takes the newest backup that has most of the data.
- */
+/* Volumes may have their own schedules, so this takes the newest backup with the most of them. */
 static struct restore_range choose_backup(const struct backup_pass *p, struct restore_range all)
 {
     struct restore_range best = {};
-    size_t most = 0;
 
-    for (size_t i = 0; i < all.count;) {
+    for (size_t i = 0, most = 0; i < all.count;) {
         struct restore_range one = { all.snapshots + i, 0 };
         size_t score = 1;
 
@@ -479,11 +477,9 @@ void drill_plan(struct backup_pass *p, struct restore_range range)
 {
     struct copy *c = ARENA_NEW(p->arena, struct copy);
     struct err e = { 0 };
-    bool has_data = false;
 
-    *c = (struct copy){
-        .p = p, .a = p->arena, .s = p->env->store, .range = choose_backup(p, range)
-    };
+    *c = (struct copy){ .p = p, .a = p->arena, .s = p->env->store, .plan.parts = c->parts };
+    c->range = choose_backup(p, range);
     ASSERT(c->range.count > 0);
     p->run->drill->backup_id = c->range.snapshots[0]->run_id;
     EACH_OBJECT (Skep__Service, service, c->s, SKEP__KIND__KIND_SERVICE) {
@@ -513,12 +509,12 @@ void drill_plan(struct backup_pass *p, struct restore_range range)
             drill_decide(p, DRILL_OUTCOME(FAILED),
                          arena_printf(c->a, "the backup lacks %s of service %s", m->lacking, name));
     }
-    for (size_t i = 0; i < c->plan.part_count; i++)
-        has_data |= !c->parts[i].snapshot->item->disposable;
-    if (!has_data)
+    if (!c->has_data)
         drill_decide(p, DRILL_OUTCOME(FAILED), "no deployed service with data can run in a copy");
     const Skep__Node *node = choose_node(c);
 
+    if (node == NULL)
+        drill_decide(p, DRILL_OUTCOME(UNTRIED), "no node has room for the copy");
     if (node == NULL || p->run->drill->outcome != DRILL_OUTCOME(UNKNOWN))
         return;
     c->removal->node_id = node->id;

@@ -6,6 +6,7 @@
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/volumes/core/inventory.h"
 #include "test/lib/fixture.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
@@ -129,6 +130,53 @@ TEST(what_reaches_its_host_is_left_out_with_its_dependents)
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_SERVICE), 5);
 }
 
+static const Skep__ContainerSpec *copy_of(const char *name)
+{
+    const Skep__Service *copy = store_service_named(f.s, arena_printf(&f.arena, COPY "%s", name));
+
+    return copy != NULL ? copy->spec->task->container : NULL;
+}
+
+#define UNNAMED CONTAINER "mounts[0].type=VOLUME " CONTAINER "mounts[0].target=/x "
+
+TEST(no_unnamed_mount_is_dropped_silently)
+{
+    add_service("scratch", UNNAMED);
+    add_service("nfs", UNNAMED CONTAINER "mounts[0].volume_driver.name=nfs");
+    add_service("global", "volumes[0].name=x volumes[0].target=/x volumes[0].node_id=n0");
+    ck_assert(plan("data") == DRILL_OUTCOME(UNKNOWN));
+    ck_assert_uint_eq(copy_of("scratch")->n_mounts, 1);
+    ck_assert(copy_of("nfs") == NULL && copy_of("global") == NULL);
+}
+
+TEST(a_named_volume_that_a_replica_has_inherited_is_data)
+{
+    add_service("web", "volumes[0].name=kept volumes[0].target=/x volumes[0].slot=1");
+    add_volume("kept", "claims[0].service=web claims[0].slot=1");
+    ck_assert(plan("data") == DRILL_OUTCOME(FAILED));
+    ck_assert_ptr_nonnull(strstr(pass.run->drill->error, "lacks kept"));
+}
+
+TEST(a_service_without_logs_has_none_in_the_copy)
+{
+    add_service("web", "spec.task.log_driver.name=none");
+    (void)plan("data");
+    ck_assert_str_eq(store_service_named(f.s, COPY "web")->spec->task->log_driver->name, "none");
+}
+
+TEST_LOOP(only_a_current_list_records_a_volume_of_the_copy, 0, 2)
+{
+    (void)plan("data");
+    Skep__VolumeInventoryRequest *list =
+        with(MESSAGE_NEW(&f.arena, volume_inventory_request), "volumes[0].name=" COPY "data");
+    struct inventory in = { .node_id = "n0", .request = list };
+
+    list->since = store_version(f.s) - (uint64_t)_i;
+    ck_assert_int_eq(inventory_record(&env, &in, f.tx, &f.e), 0);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert((volume_first_named(f.s, COPY "data") == NULL) == (_i == 1));
+}
+
 TEST(no_service_starts_without_its_data)
 {
     ck_assert(plan("other") == DRILL_OUTCOME(FAILED));
@@ -177,6 +225,31 @@ TEST(a_newer_backup_of_only_a_part_is_passed_over)
     drill_plan(&pass, (struct restore_range){ all, ARRAY_LEN(all) });
     ck_assert(pass.run->drill->outcome == DRILL_OUTCOME(UNKNOWN));
     ck_assert_str_eq(pass.run->drill->backup_id, "full");
+}
+
+TEST(volumes_of_one_name_on_two_nodes_stay_apart)
+{
+    add(fixture_node(&f, "n1", "n1"), "description.feature_level=8");
+    add_service("web", CONTAINER "mounts[0].type=VOLUME " CONTAINER
+                                 "mounts[0].source=data " CONTAINER "mounts[0].target=/data");
+    Skep__Volume v = volume_draft(&f.arena, &f.prng, "data", store_node(f.s, "n1"));
+
+    add(&v, "seen_on=n1 mark.identity=other mark.filled=true claims[0].service=web "
+            "claims[0].slot=1");
+    begin_pass();
+    Skep__BackupSnapshot *all[2];
+    size_t count = 0;
+
+    for (size_t i = 0; i < pass.all.count; i++) {
+        if (pass.all.items[i].volume != NULL) {
+            all[count] = snapshot_of("full", "data");
+            all[count++]->item = pass.all.items[i].item;
+        }
+    }
+    drill_plan(&pass, (struct restore_range){ all, count });
+    ck_assert_msg(fixture_add(&f, pass.run) == 0, "%s", f.e.message);
+    ck_assert_str_ne(copy_of("db")->mounts[0]->source, copy_of("web")->mounts[0]->source);
+    ck_assert(pass.run->steps[2]->action == ACTION(FETCH));
 }
 
 static void record(const char *assignments)
@@ -259,6 +332,22 @@ TEST(a_task_that_its_host_rejects_says_nothing_about_the_backup)
     add_task("t2", COPY "db", HEALTHY);
     (void)outcome_after(1);
     ck_assert(outcome_after(60) == DRILL_OUTCOME(UNTRIED));
+}
+
+TEST(the_network_stays_until_the_tasks_are_gone)
+{
+    start_copy();
+    add_task("t1", COPY "db", HEALTHY);
+    pass.run->ended_at = 1;
+    drill_advance(&pass);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    drill_advance(&pass);
+    store_tx_remove(f.tx, SKEP__KIND__KIND_TASK, "t1", 0);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_NETWORK), 1);
+    drill_advance(&pass);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_NETWORK), 0);
 }
 
 TEST(the_copy_gives_way_when_memory_is_short)
