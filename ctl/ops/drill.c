@@ -28,7 +28,7 @@ const char *drill_text(struct arena *a, const Skep__BackupDrill *d)
                                     took, d->backup_id);
 
     for (size_t i = 0; i < d->n_left_out; i++)
-        text = arena_printf(a, "%s%s%s", text, i == 0 ? "; left out: " : ", ", d->left_out[i]->key);
+        text = arena_printf(a, "%s%s%s", text, i == 0 ? "; left out: " : ", ", d->left_out[i]);
     for (size_t i = 0; i < d->n_unchecked; i++)
         text = arena_printf(a, "%s%s%s", text, i == 0 ? "; unchecked: " : ", ", d->unchecked[i]);
     return text;

@@ -96,7 +96,6 @@
 { FIELD(backup_drill, "backup_id"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(backup_drill, "started_at"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(backup_drill, "ended_at"), .level = LEVEL_8, .below = LEVEL_KEEP },
-{ FIELD(backup_drill, "passed_at"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(backup_drill, "error"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(backup_drill, "service"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(backup_drill, "log_lines"), .level = LEVEL_8, .below = LEVEL_KEEP },

@@ -467,8 +467,7 @@ static void leave_out(struct copy *c, char *name, const char *why)
 {
     Skep__BackupRun *run = c->p->run;
 
-    LIST_ADD(c->a, run->drill->n_left_out, run->drill->left_out, MESSAGE_NEW(c->a, key_value));
-    run->drill->left_out[run->drill->n_left_out - 1]->key = name;
+    LIST_ADD(c->a, run->drill->n_left_out, run->drill->left_out, name);
     LIST_ADD(c->a, run->n_notes, run->notes,
              arena_printf(c->a, "Left out: %s, because %s.", name, why));
 }
