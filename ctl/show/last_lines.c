@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/task.h"
+#include "common/text_match.h"
 #include "ctl/ops/problems.h"
 #include "ctl/ops/task_output.h"
 #include "ctl/show/terminal.h"
@@ -57,19 +58,22 @@ void last_lines_print(struct ctl *c, const char *task_id)
 void last_lines_advise(struct ctl *c, const struct strings *service_ids)
 {
     const Skep__ProblemListResponse *list = NULL;
-    const Skep__Problem *next = NULL, *any = NULL;
+    const Skep__Problem *next = NULL, *any = NULL, *update = NULL;
     struct err e = { 0 };
 
     /* The leader keeps its list for a moment, so that may be from before the failure. */
     if (client_sleep(c->client, LIST_AGE_MS, &e) < 0 || problems_get(ctl_context(c), &list, &e) < 0)
         return;
     for (size_t i = 0; i < list->n_open; i++) {
-        if (strings_has(service_ids, list->open[i]->id))
-            next = problem_to_follow(next, any = list->open[i]);
+        if (!strings_has(service_ids, list->open[i]->id))
+            continue;
+        next = problem_to_follow(next, any = list->open[i]);
+        if (text_after(any->code, "update-") != NULL)
+            update = problem_to_follow(update, any);
     }
     (void)fflush(c->out);
-    if (next != NULL && c->backup_id != NULL) /* it names the return with data */
-        (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, next->explanation));
+    if (update != NULL && c->backup_id != NULL) /* it names the return with data */
+        (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, update->explanation));
     if (next != NULL)
         (void)fprintf(c->err, PROBLEM_NEXT "%s\n", problem_safe(&c->arena, next->command));
     else if (any != NULL && c->err_terminal != NULL) /* a leader of 0.6.0 gives no commands */

@@ -91,7 +91,9 @@ static const char *example(const struct field *f)
         return "7m";
     if (f->flag.kind == FLAG_LIST)
         return strcmp(f->x_skep, "affinities") == 0 ? "[service==db]" : "[node.id==a]";
-    bool is_cron = strcmp(f->x_skep, "schedule") == 0 || strcmp(f->x_skep, "backup_schedule") == 0;
+    bool is_cron = strcmp(f->x_skep, "schedule") == 0 ||
+                   strcmp(f->x_skep, "backup_schedule") == 0 ||
+                   strcmp(f->x_skep, "backup_drill") == 0;
 
     return is_cron ? "'@hourly'" : "7";
 }
