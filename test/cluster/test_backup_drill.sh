@@ -158,5 +158,20 @@ check "the database's backups are turned off, and drills on" project_up shop --w
 eventually 150 "a scheduled one finds data that is left out" has_problem 'backup-drill-failed .*the backup lacks .* of service shop_db'
 check "the project is removed" compose_in shop down
 eventually 30 "which ends the problem" lacks drill problems
+
+project_file wiki <<'END'
+services:
+  app:
+    <<: *keeper
+    volumes: ["./pages:/data"]
+    x-skep: {backup_check: grep -q saved /data/page && echo drilled >/data/page}
+END
+mkdir "$outside/wiki/pages"
+echo saved >"$outside/wiki/pages/page"
+check "a project with a folder of its host" project_up wiki
+check "its backup" ctl backup run wiki
+echo newer >"$outside/wiki/pages/page"
+check "the copy gets that folder from the backup" ctl backup drill wiki
+same "and leaves the original alone" newer "$(cat "$outside/wiki/pages/page")"
 eventually 30 "nothing is left" is_clean
 finish

@@ -2,6 +2,7 @@
  * copy has its own network, volumes, secrets and configs, so it holds nothing of production. */
 #include "common/assert.h"
 #include "common/message.h"
+#include "common/model/bind_rules.h"
 #include "common/model/compose_rules.h"
 #include "common/model/disk_reserve.h"
 #include "common/model/kept_logs.h"
@@ -173,11 +174,37 @@ static Skep__ServiceSpec *drill_spec(const struct backup_pass *p, const Skep__Se
     return spec;
 }
 
+static const Skep__BackupSnapshot *snapshot_of(const struct copy *c, const struct backup_item *it)
+{
+    return restore_newest(c->range, restore_find_path(c->s, &c->p->all, it, c->range));
+}
+
+/* Returns the host's folder that a mount binds, if the service's backups have it. A volume cannot
+ * stand in for a bound file, and only the sizes tell that an item may be one. */
+static const struct backup_item *bound_folder(const struct copy *c, const struct member *m,
+                                              const Skep__Mount *mount)
+{
+    const char *path = bind_data_path(c->a, m->original.spec, mount);
+
+    for (const struct backup_item *it = c->p->all.items; it < c->p->all.items + c->p->all.count;
+         it++) {
+        if (it->item->type != ITEM(FOLDER) || !same(path, it->item->name) ||
+            !text_list_has(it->service_ids, it->service_count, m->original.id))
+            continue;
+        const Skep__BackupSnapshot *s = snapshot_of(c, it);
+
+        if (s == NULL || (s->files && (s->files->count != 1 || s->files->bytes != s->size_bytes)))
+            return it;
+    }
+    return NULL;
+}
+
 /* Gives the copy its own volume, with the snapshot that a restore would put into the original. */
 static void add_volume(struct copy *c, struct member *m, Skep__Mount from, const char *name)
 {
     const Skep__Volume *v = volume_of_slot(c->s, &m->original, name, 1);
-    const Skep__BackupSnapshot *found = NULL;
+    const struct backup_item *folder = bound_folder(c, m, &from);
+    const Skep__BackupSnapshot *found = folder != NULL ? snapshot_of(c, folder) : NULL;
     Skep__Mount *mount = MESSAGE_NEW(c->a, mount);
     Skep__BackupItem *item = MESSAGE_NEW(c->a, backup_item);
 
@@ -186,15 +213,17 @@ static void add_volume(struct copy *c, struct member *m, Skep__Mount from, const
         if (v == NULL && same(it->item->name, name))
             v = it->volume;
         if (v != NULL && it->volume == v)
-            found = restore_newest(c->range, restore_find_path(c->s, &c->p->all, it, c->range));
+            found = snapshot_of(c, it);
     }
     /* Volumes of one name on two nodes have different data. */
     item->name = drill_name(c->p, v == NULL || v == volume_first_named(c->s, name) ? name : v->id);
+    if (folder != NULL)
+        item->name = drill_name(c->p, arena_printf(c->a, "folder.%td", folder - c->p->all.items));
     mount->type = SKEP__MOUNT__TYPE__VOLUME;
     mount->source = item->path = item->name;
     mount->target = from.target;
     mount->read_only = from.read_only;
-    mount->volume_nocopy = from.volume_nocopy;
+    mount->volume_nocopy = from.volume_nocopy || folder != NULL;
     mount->volume_subpath = from.volume_subpath;
     LIST_ADD(c->a, m->spec->task->container->n_mounts, m->spec->task->container->mounts, mount);
     item->type = ITEM(VOLUME);
@@ -211,7 +240,7 @@ static void add_volume(struct copy *c, struct member *m, Skep__Mount from, const
     Skep__BackupSnapshot *snapshot = restore_snapshot_for(c->a, found, item);
 
     snapshot->description = (char *)""; /* it has the original's labels */
-    c->has_data |= !item->disposable;
+    c->has_data |= !item->disposable && (folder == NULL || !folder->item->disposable);
     c->parts[c->plan.part_count++] = (struct restore_part){ .snapshot = snapshot, .group = "all" };
 }
 
@@ -228,8 +257,11 @@ static void add_mounts(struct copy *c, struct member *m, bool only_checks)
 
         if (same(mount->source, "/etc/localtime") || same(mount->source, "/etc/timezone"))
             continue; /* the copy does without the host's time zone */
-        if (mount->source[0] != '\0' &&
-            (volume_uses_find(&uses, mount->source) == NULL || (v != NULL && v->remote)))
+        if (bound_folder(c, m, mount) != NULL) {
+            if (!only_checks)
+                add_volume(c, m, *mount, mount->source);
+        } else if (mount->source[0] != '\0' &&
+                   (volume_uses_find(&uses, mount->source) == NULL || (v != NULL && v->remote)))
             m->unfit = arena_printf(c->a, "it mounts %.100s, which has no copy", mount->source);
         else if (mount->type != SKEP__MOUNT__TYPE__TMPFS && !volume_mount_is_local(mount))
             m->unfit = arena_printf(c->a, "its mount at %.100s has no copy", mount->target);
@@ -245,7 +277,11 @@ static void add_mounts(struct copy *c, struct member *m, bool only_checks)
         if (v->slot == 0)
             m->unfit = "it has an anonymous volume on each node";
         else if (!only_checks && use != NULL && use->mount->source[0] == '\0')
-            add_volume(c, m, (Skep__Mount){ .target = v->target, .volume_subpath = (char *)"" },
+            add_volume(c, m,
+                       (Skep__Mount){ .type = SKEP__MOUNT__TYPE__VOLUME,
+                                      .source = (char *)"",
+                                      .target = v->target,
+                                      .volume_subpath = (char *)"" },
                        v->name);
     }
 }
@@ -504,9 +540,16 @@ void drill_plan(struct backup_pass *p, struct restore_range range)
             add_mounts(c, m, false);
         else
             leave_out(c, name, m->unfit);
+        if (m->unfit != NULL && m->spec->backup->check[0] != '\0')
+            drill_decide(p, DRILL_OUTCOME(UNTRIED),
+                         arena_printf(c->a, "the check of %s cannot run: %s", name, m->unfit));
         if (m->lacking != NULL)
-            drill_decide(p, DRILL_OUTCOME(FAILED),
-                         arena_printf(c->a, "the backup lacks %s of service %s", m->lacking, name));
+            drill_decide(
+                p, DRILL_OUTCOME(FAILED),
+                arena_printf(
+                    c->a,
+                    "the backup lacks %s of service %s; if that is new, run 'ctl backup run' first",
+                    m->lacking, name));
     }
     if (!c->has_data)
         drill_decide(p, DRILL_OUTCOME(FAILED), "no deployed service with data can run in a copy");

@@ -130,6 +130,12 @@ TEST(what_reaches_its_host_is_left_out_with_its_dependents)
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_SERVICE), 5);
 }
 
+TEST(a_drill_does_not_pass_without_a_check_that_the_file_asks_for)
+{
+    add_service("web", CONTAINER "privileged=true spec.backup.check=true");
+    ck_assert(plan("data") == DRILL_OUTCOME(UNTRIED));
+}
+
 static const Skep__ContainerSpec *copy_of(const char *name)
 {
     const Skep__Service *copy = store_service_named(f.s, arena_printf(&f.arena, COPY "%s", name));
