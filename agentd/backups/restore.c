@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/random.h"
+#include "common/text_match.h"
 
 #define ACTION(name) SKEP__BACKUP_STEP__ACTION__##name
 
@@ -40,9 +41,11 @@ static int remove_copy(struct backup_job *job, const char *id, struct err *e)
 
 /* ---- volumes ---- */
 
+/* A host's folder has no range, because the engine maps no owners in a bind mount. */
 static int check_id_range(const struct backup_job *job, const char *id_range, struct err *e)
 {
-    if (strcmp(id_range, job->spec->step->snapshot->id_range) == 0)
+    if (strcmp(id_range, job->spec->step->snapshot->id_range) == 0 ||
+        text_begins(job->spec->step->snapshot->stored_path, "/skep/folders/"))
         return 0;
     return err_set(e, ERR_PRECONDITION,
                    "tasks could not use the files here; give this engine the userns-remap setting "

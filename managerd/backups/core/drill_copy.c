@@ -193,7 +193,8 @@ static const struct backup_item *bound_folder(const struct copy *c, const struct
             continue;
         const Skep__BackupSnapshot *s = snapshot_of(c, it);
 
-        if (s == NULL || (s->files && (s->files->count != 1 || s->files->bytes != s->size_bytes)))
+        if (s == NULL ? !it->item->disposable
+                      : s->files && (s->files->count != 1 || s->files->bytes != s->size_bytes))
             return it;
     }
     return NULL;
