@@ -20,6 +20,8 @@ enum {
     PAUSE_CALL_MS_MAX = 10 * 1000,
     ANSWER_BYTES_MAX = 8 << 20,
     VOLUME_NAME_CHARS_MAX = 255,
+    REMOVAL_LOOK_MS = 100,
+    REMOVAL_LOOKS_MAX = 100,
 };
 
 struct call {
@@ -407,32 +409,42 @@ bool engine_volume_runs(struct volumes_job *job, const char *volume)
     return runs;
 }
 
-int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
+/* Returns 1 if a container is still there, as when the agent is just removing it with its task. */
+static int remove_ended_tasks(struct volumes_job *job, struct err *e)
 {
-    /* Two volumes may share a container. The engine would refuse its second removal while the first
-     * is under way, and then keep that job's volume. */
-    static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
-
-    (void)pthread_mutex_lock(&turn);
-    json_t *users = engine_users(job, e);
+    json_auto_t *users = engine_users(job, e);
     int rc = users != NULL ? 0 : -e->code;
+    bool lingers = false;
 
     for (size_t i = 0; rc >= 0 && i < json_array_size(users); i++) {
-        const json_t *user = json_array_get(users, i);
-        bool keeps_volumes =
-            docker_json_get(docker_json_get(user, "Labels"), PROJECT_LABEL) != NULL;
+        const json_t *user = json_array_get(users, i), *labels = docker_json_get(user, "Labels");
+        const char *id = docker_json_str(user, "Id"), *state = docker_json_str(user, "State");
         CLEANUP_FREE char *path =
-            xasprintf("/containers/%s?v=%d", docker_json_str(user, "Id"), !keeps_volumes);
+            xasprintf("/containers/%s?v=%d", id, docker_json_get(labels, PROJECT_LABEL) == NULL);
 
-        const char *state = docker_json_str(user, "State");
-        if ((strcmp(state, "exited") == 0 || strcmp(state, "created") == 0) &&
-            docker_json_str(docker_json_get(user, "Labels"), LABEL_CLUSTER)[0] != '\0') {
-            keeper_await(docker_json_str(user, "Id"));
+        if (docker_json_str(labels, LABEL_CLUSTER)[0] == '\0')
+            continue;
+        lingers |= strcmp(state, "removing") == 0;
+        if (strcmp(state, "exited") == 0 || strcmp(state, "created") == 0) {
+            keeper_await(id);
             rc = remove_unless_used(job, path, e);
+            lingers |= rc == 0;
         }
     }
-    json_decref(users);
-    (void)pthread_mutex_unlock(&turn);
+    return rc < 0 ? rc : lingers;
+}
+
+/* The engine refuses a container's second removal while the first is under way, and until then
+ * keeps its volumes. */
+int engine_remove_ended_tasks(struct volumes_job *job, struct err *e)
+{
+    int rc = remove_ended_tasks(job, e);
+
+    for (int i = 0; rc > 0 && i < REMOVAL_LOOKS_MAX; i++) {
+        rc = job_wait(job, -1, 0, REMOVAL_LOOK_MS, e);
+        if (rc == 0)
+            rc = remove_ended_tasks(job, e);
+    }
     return MIN(rc, 0);
 }
 

@@ -9,6 +9,8 @@
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 
+#include "agentd/tasks/core/container.h"
+
 FILE_NEEDS("root rsync setfacl setfattr");
 
 static atomic_uint full_syncs;
@@ -460,6 +462,16 @@ TEST(setting_aside_on_a_full_disk_may_be_tried_again)
     sh("[ -e " DATA "/file ]; rm a/filler");
     succeeds(run(&a, ACTION(SET_ASIDE), "old"));
     sh("[ ! -e " DATA "/file ]; umount a");
+}
+
+TEST(a_volume_goes_only_after_a_container_that_is_being_removed)
+{
+    for (int i = 0; i < 4; i++)
+        answer_once(&a, LIST,
+                    "[{\"Id\":\"" RUNNER "\",\"State\":\"removing\",\"Labels\":{\"" LABEL_CLUSTER
+                    "\":\"c\"}}]");
+    succeeds(run(&a, ACTION(SET_ASIDE), "old"));
+    ck_assert_uint_eq(fake_engine_count(a.engine, LIST), 5);
 }
 
 TEST(data_that_is_set_aside_is_written_to_disk)
