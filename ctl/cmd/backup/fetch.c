@@ -88,6 +88,16 @@ static bool is_called(struct arena *a, const Skep__BackupItem *item, char *name)
     return TEXT_IS_IN(name, names) || holds(a, item, name);
 }
 
+/* After `up --store`, backups have the folder on the host too. That then goes by its whole path. */
+static bool is_stored(const struct reader *r, struct arena *a, const char *path)
+{
+    bool found = false;
+
+    for (size_t i = 0; i < r->count; i++)
+        found |= IS(r->items[i]->item, VOLUME) && holds(a, r->items[i]->item, path);
+    return found;
+}
+
 /* The longest beginning counts, because one folder may lie in another. */
 static int find_part(struct reader *r, struct arena *a, struct err *e)
 {
@@ -96,6 +106,7 @@ static int find_part(struct reader *r, struct arena *a, struct err *e)
     for (size_t size = strlen(r->what); size > 0 && found.count == 0; size--) {
         for (size_t i = 0; strchr("/", r->what[size]) != NULL && i < r->count; i++) {
             const Skep__BackupItem *item = r->items[i]->item;
+            char *name = arena_printf(a, "%.*s", (int)size, r->what);
             const char *path = r->what + size + strspn(r->what + size, "/");
             bool is_file =
                 text_begins(item->name, arena_printf(a, "%s" FOLDER_VOLUME_OF_FILE, item->stack));
@@ -103,7 +114,7 @@ static int find_part(struct reader *r, struct arena *a, struct err *e)
             if (r->what[size] == '\0')
                 strings_add(a, &all, name_of(a, item));
             if ((IS(item, DUMP) && r->what[size] != '\0') ||
-                !is_called(a, item, arena_printf(a, "%.*s", (int)size, r->what)))
+                (IS(item, FOLDER) && is_stored(r, a, name)) || !is_called(a, item, name))
                 continue;
             strings_add(a, &found,
                         IS(item, DUMP) ? name_of(a, item)

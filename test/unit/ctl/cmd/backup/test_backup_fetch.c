@@ -66,6 +66,7 @@ TEST_LOOP(a_name_means_one_item_or_is_refused, 0, ARRAY_LEN(names))
     add("run_id=a", "VOLUME", "shop_data", "w2");
     add("run_id=a", "FOLDER", "/srv/wiki", "w1");
     add("run_id=a", "FOLDER", "/srv/wiki/img", "w1");
+    add("run_id=a", "FOLDER", "/srv/shop/logs", "w1"); /* from before it was stored */
     add("run_id=a", "VOLUME", folder_volume_name(a, "shop", "./logs", false), "w1");
     add("run_id=a", "VOLUME", folder_volume_name(a, "shop", "./a.ini", true), "w1");
     struct reader r = { .c = &client,
