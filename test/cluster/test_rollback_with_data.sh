@@ -2,7 +2,7 @@
 # A release that runs a migration is backed up first, also by a deployer. After failed releases, the advice returns to the
 # code and the data from before the first of them. A stack gets the backup for a changed image.
 # lab: own
-# seconds: 210
+# seconds: 240
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/backups.sh"
 trap 'lab down; rm -rf "$outside"' EXIT
@@ -129,4 +129,29 @@ loose="loose: {image: busybox, volumes: ['$outside/loose:/loose'],
 check "a folder without a host" deploy_blog "app: {}, $loose"
 refuses "stops it too" 'nothing was deployed.*it lacks .*loose' deploy_blog "$next, $loose"
 says_not "unless it asks for no backup" 'Backing up' deploy_blog "$next, $loose" --no-backup
+
+# The former version would write to its folder on the host again, which the rollback does not reach.
+project_file notes <<'END'
+x-skep: {backup_before_release: true}
+services:
+  app: {<<: *keeper, image: "${IMAGE:-busybox}", restart: always, volumes: ["notes:/data", "./files:/files"]}
+volumes: {notes: }
+END
+mkdir "$outside/notes/files"
+echo first >"$outside/notes/files/page"
+check "a project with a folder" project_up notes
+give_note notes_app before
+echo IMAGE=busybox:next >"$outside/notes/.env"
+says "its release stores that folder" 'Backing up' project_up notes --store ./files
+give_note notes_app after
+echo later >"$outside/notes/files/page"
+refuses "so the return is refused" 'would not restore .*files' remember ctl stack rollback --to 1 --with-data --yes notes
+advice=$(said | grep -o "backup restore --stack [^']*")
+check "the project is stopped" compose_in notes stop
+check "and rolled back" ctl stack rollback --to 1 --detach notes
+# shellcheck disable=SC2086 # the words of a command
+check "the advised restore" ctl $advice --yes
+check "and a start" compose_in notes start
+eventually 60 "bring the volume back" in_keeper notes_app 'grep -x before /data/note'
+same "and the folder" first "$(in_keeper notes_app 'cat /files/page')"
 finish

@@ -481,6 +481,33 @@ static int plan_data(const struct core_env *env, struct arena *a, const struct r
     return 0;
 }
 
+/* A restore reaches only what present services mount. The former ones may write to other data, as
+ * to a folder from before `up --store`, which would then be of another time than the rest. */
+static int check_reaches_all(const struct store *s, const Skep__BackupManifest *backup,
+                             const Skep__BackupRun *run, const Skep__Transaction *t, struct err *e)
+{
+    for (size_t i = 0; i < backup->n_snapshots; i++) {
+        const Skep__BackupSnapshot *stored = backup->snapshots[i];
+        bool is_left = same(stored->item->stack, run->stack) && !stored->item->disposable;
+
+        for (size_t k = 0; k < run->n_steps; k++)
+            is_left &= !run->steps[k]->snapshot || !same(run->steps[k]->snapshot->id, stored->id);
+        for (size_t k = 0; is_left && k < t->n_actions; k++) {
+            const Skep__StoreAction *x = t->actions[k];
+            const bool writes = x->action_case == SKEP__STORE_ACTION__ACTION_CREATE ||
+                                x->action_case == SKEP__STORE_ACTION__ACTION_UPDATE;
+
+            if (writes && x->update->object_case == SKEP__OBJECT__OBJECT_SERVICE &&
+                restore_service_mounts(s, x->update->service, stored->item, true))
+                return err_set(e, ERR_PRECONDITION,
+                               "this would not restore %.64s; stop the project, roll back without "
+                               "--with-data, and run 'ctl backup restore --stack %.40s --at %.12s'",
+                               stored->item->name, run->stack, stored->run_id);
+        }
+    }
+    return 0;
+}
+
 static int plan_rollback(const struct core_env *env, struct arena *a, const struct restore_query *q,
                          Skep__BackupRun **ret_run, struct err *e)
 {
@@ -508,6 +535,10 @@ static int plan_rollback(const struct core_env *env, struct arena *a, const stru
     run->stack = req.stack;
     run->revision = req.revision;
     rc = restore_roll_back(env, a, run, trial, e);
+    if (rc == 0)
+        rc = check_reaches_all(env->store,
+                               &catalog_backup(q->catalog, run->steps[0]->snapshot->run_id)->m, run,
+                               store_tx_message(trial), e);
     store_tx_free(trial);
     if (rc < 0)
         return rc;

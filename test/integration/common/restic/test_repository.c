@@ -210,7 +210,8 @@ static Skep__BackupJob *job_new(Skep__BackupStep__Action action)
     job->manifest->claim->cluster_id = str("ours");
     job->step = MESSAGE_NEW(&f.arena, backup_step);
     job->step->action = action;
-    job->step->snapshot = snapshot_new(TYPE(STATE), RESTIC_STATE_PATH, 0);
+    if (action != SKEP__BACKUP_STEP__ACTION__PREPARE) /* only that of a drill has one */
+        job->step->snapshot = snapshot_new(TYPE(STATE), RESTIC_STATE_PATH, 0);
     return job;
 }
 
