@@ -88,13 +88,15 @@ static bool is_called(struct arena *a, const Skep__BackupItem *item, char *name)
     return TEXT_IS_IN(name, names) || holds(a, item, name);
 }
 
-/* After `up --store`, backups have the folder on the host too. That then goes by its whole path. */
-static bool is_stored(const struct reader *r, struct arena *a, const char *path)
+/* After `up --store`, backups have the folder on the host too. While the volume is in use, that
+ * goes by its whole path. */
+static bool is_stored(const struct reader *r, struct arena *a, const char *path, int64_t at)
 {
     bool found = false;
 
     for (size_t i = 0; i < r->count; i++)
-        found |= IS(r->items[i]->item, VOLUME) && holds(a, r->items[i]->item, path);
+        found |= IS(r->items[i]->item, VOLUME) && holds(a, r->items[i]->item, path) &&
+                 r->items[i]->item->target[0] != '\0' && r->items[i]->taken_at >= at;
     return found;
 }
 
@@ -114,7 +116,8 @@ static int find_part(struct reader *r, struct arena *a, struct err *e)
             if (r->what[size] == '\0')
                 strings_add(a, &all, name_of(a, item));
             if ((IS(item, DUMP) && r->what[size] != '\0') ||
-                (IS(item, FOLDER) && is_stored(r, a, name)) || !is_called(a, item, name))
+                (IS(item, FOLDER) && is_stored(r, a, name, r->items[i]->taken_at)) ||
+                !is_called(a, item, name))
                 continue;
             strings_add(a, &found,
                         IS(item, DUMP) ? name_of(a, item)

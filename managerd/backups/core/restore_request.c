@@ -488,7 +488,9 @@ static int check_reaches_all(const struct store *s, const Skep__BackupManifest *
 {
     for (size_t i = 0; i < backup->n_snapshots; i++) {
         const Skep__BackupSnapshot *stored = backup->snapshots[i];
-        bool is_left = same(stored->item->stack, run->stack) && !stored->item->disposable;
+        /* Without a target, no replica used it then. */
+        bool is_left = same(stored->item->stack, run->stack) && !stored->item->disposable &&
+                       stored->item->target[0] != '\0';
 
         for (size_t k = 0; k < run->n_steps; k++)
             is_left &= !run->steps[k]->snapshot || !same(run->steps[k]->snapshot->id, stored->id);

@@ -46,6 +46,7 @@ static const struct {
     { "./wiki/imgs", "/FOLDER/w1//srv/wiki", .path = "imgs" },
     { "./logs/a", "shop_folder.logs.", .path = "a" },
     { "./a.ini", "shop_file.a.ini.", .path = "file" },
+    { "./old/a", .error = "ambiguous" },
     { "db", .error = "ambiguous" },
     { "data/a", .error = "ambiguous" },
     { "data@w3/a", .error = "unknown" },
@@ -66,7 +67,9 @@ TEST_LOOP(a_name_means_one_item_or_is_refused, 0, ARRAY_LEN(names))
     add("run_id=a", "VOLUME", "shop_data", "w2");
     add("run_id=a", "FOLDER", "/srv/wiki", "w1");
     add("run_id=a", "FOLDER", "/srv/wiki/img", "w1");
-    add("run_id=a", "FOLDER", "/srv/shop/logs", "w1"); /* from before it was stored */
+    add("run_id=a", "FOLDER", "/srv/shop/logs", "w1");           /* from before it was stored */
+    add("run_id=b taken_at=1", "FOLDER", "/srv/shop/old", "w1"); /* it is in use again */
+    add("run_id=a", "VOLUME", folder_volume_name(a, "shop", "./old", false), "w1");
     add("run_id=a", "VOLUME", folder_volume_name(a, "shop", "./logs", false), "w1");
     add("run_id=a", "VOLUME", folder_volume_name(a, "shop", "./a.ini", true), "w1");
     struct reader r = { .c = &client,
