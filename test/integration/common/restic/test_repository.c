@@ -1,6 +1,5 @@
 /* Tests common/restic and managerd/backups/restic with the restic in PATH, on a folder and through
- * a real sshd. test/data/restic is an empty repository whose key takes no time to open (scrypt with
- * N = 2). */
+ * a real sshd. test/data/restic is an empty repository whose key opens at once (scrypt, N = 2). */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <sched.h>
