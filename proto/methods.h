@@ -271,6 +271,8 @@ enum {
       OPERATORS, FORWARD, ADMIN, ROLE, "registry login", CHANGE(control_registry_login)) \
     X(REGISTRY_LOGOUT, PB(registry_logout_request), NULL, CALL_CHANGES | CALL_IS_NEW | CALL_REPEATS | CALL_AUDITED | CALL_ESSENTIAL, \
       OPERATORS, FORWARD, ADMIN, ROLE, "registry logout", CHANGE(control_registry_logout)) \
+    X(IMAGE_OUTDATED, PB(image_outdated_request), PB(image_outdated_response), CALL_IS_NEW, \
+      OPERATORS, FORWARD, ALL, ROLE, "image outdated", CALL(image_outdated_call)) \
     X(IMAGE_SOURCE, PB(image_source_request), PB(image_source_response), 0, \
       AGENTS, REDIRECT, NO_USER, ROLE, "image source", CALL(image_source_call))
 

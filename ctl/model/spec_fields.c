@@ -167,6 +167,7 @@ const struct field cluster_spec_fields[] = {
     INTERNAL_FIELD("encrypt_networks", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("encryption_port", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("log_limit", "only `ctl cluster update` sets it"),
+    INTERNAL_FIELD("image_notice", "only `ctl cluster update` sets it"),
     INTERNAL_FIELD("healing", "only `ctl swarm` sets it"),
     INTERNAL_FIELD("no_fast_failover", "only `ctl swarm` sets it"),
     FIELD("", "floating", .fields = floating_settings_fields, .internal = "only `ctl cluster update` sets it"),

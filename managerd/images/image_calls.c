@@ -39,3 +39,10 @@ void image_source_call(struct incoming *in)
     }
     incoming_reply(in, &answer.base);
 }
+
+void image_outdated_call(struct incoming *in)
+{
+    struct err e = { 0 };
+
+    incoming_fail(in, err_set(&e, ERR_UNAVAILABLE, "this manager does not check tags"), &e);
+}

@@ -91,7 +91,7 @@ FIXTURE(setup, teardown);
 #define OF_EVERYBODY                                                                               \
     " OBJECT_GET OBJECT_LIST WATCH EVENTS INFO FILE_VERSION_LIST LOGS_OPEN LOGS_READ"              \
     " PLACEMENT_EXPLAIN CLUSTER_HEALTH PROBLEM_LIST TIMELINE_LIST ROUTE_LIST VOLUME_PROGRESS "     \
-    "ACCESS_CHECK "                                                                                \
+    "ACCESS_CHECK IMAGE_OUTDATED "                                                                 \
     "EXCHANGE_OPEN"                                                                                \
     " EXCHANGE_ATTEND EXCHANGE_READ EXCHANGE_WRITE EXCHANGE_CLOSE ROUTE_TRAFFIC PROJECT_GET "
 
