@@ -28,7 +28,8 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     Skep__NodeAvailability availability; /* of a new node */
     enum agent_pull pull;
     uint64_t kept_log_bytes;
-    bool keep_images; /* also when the disk is short of space */
+    uint32_t forecast_hour_ms; /* tests shorten the hour of forecasts; 0 = a real one */
+    bool keep_images;          /* also when the disk is short of space */
     bool share_cluster_images_only;
     uint32_t ping_ms;       /* how often, and how long the engine may take to answer; 0 = 5000 */
     struct ip data_path;    /* family 0: as the managers see this node */

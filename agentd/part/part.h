@@ -56,6 +56,7 @@ struct agent {
     struct exchange *exchange;
     struct inventory *inventory;
     struct checks *checks;
+    struct outlook *outlook;
 };
 
 /* Every hook may be NULL. Those marked "backwards" run from the last part to the first. Messages

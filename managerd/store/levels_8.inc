@@ -27,6 +27,8 @@
 { VALUE(symptom__cause, "FLOATING_SILENT"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { VALUE(symptom__cause, "NO_DEFAULT_ROUTE"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { VALUE(symptom__cause, "GATEWAY_SILENT"), .level = LEVEL_8, .below = LEVEL_KEEP },
+{ FIELD(node_description, "reboot_needed_since"), .level = LEVEL_8, .below = LEVEL_KEEP },
+{ FIELD(node_description, "reboot_reason"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { FIELD(problem, "cause"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(update_status, "failed_task_id"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(task_status, "mounts_refused"), .level = LEVEL_8, .below = LEVEL_OMIT },
