@@ -125,3 +125,7 @@
 { VALUE(backup_drill__outcome, "PASSED"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { VALUE(backup_drill__outcome, "FAILED"), .level = LEVEL_8, .below = LEVEL_KEEP },
 { VALUE(backup_drill__outcome, "UNTRIED"), .level = LEVEL_8, .below = LEVEL_KEEP },
+{ FIELD(cluster, "patch_turn"), .level = LEVEL_8, .below = LEVEL_REFUSE, .text = "ctl cluster patch" },
+{ FIELD(patch_turn, "id"), .level = LEVEL_8, .below = LEVEL_KEEP },
+{ FIELD(patch_turn, "node_id"), .level = LEVEL_8, .below = LEVEL_KEEP },
+{ FIELD(patch_turn, "known_faults"), .level = LEVEL_8, .below = LEVEL_KEEP },
