@@ -68,7 +68,7 @@ my %only_in_product = (
     thread_start => join(' ', qw(common/linux/job.c common/thread.c common/thread.h common/linux/worker.c common/restic/restic.c
         common/linux/crash.c common/rpc/rpc_dial.c common/rpc/rpc_handshakes.c common/rpc/rpc_keepalive.c agentd/transfer/transfer.c
         agentd/volumes/copy/fetch.c ctl/api/http/revocations.c ctl/api/http/tls_terminator.c ctl/client/exchange_hub.c
-        ctl/cmd/cluster/heartbeat.c ctl/cmd/compose/forward.c ctl/api/http/hangup.c ctl/api/http/splice.c
+        ctl/cmd/cluster/heartbeat.c ctl/cmd/compose/forward.c ctl/api/http/hangup.c ctl/api/http/splice.c ctl/api/http/daemon.c
         ctl/api/http/tls_socket.c ctl/api/swarm/events.c ctl/ui/watcher.c)),
     pthread_create => 'common/thread.c ctl/client/log_reader.c ctl/cmd/session.c',
     MHD_start_daemon => 'ctl/api/http/daemon.c',

@@ -50,9 +50,12 @@ struct exchange_call {
     struct reach *reach;            /* set while a service is tested for the operator */
     struct volumes_job *removal;    /* set while a volume is removed from its mirror */
     bool held;                      /* the start's response waits until the program runs */
+    /* BuildKit's calls ask for an upgrade, and connect again if the engine lacks that. */
+    enum { BUILDER_NONE, BUILDER_ASKS, BUILDER_LACKS, BUILDER_DIRECT } builder;
 };
 
 static void on_socket(void *ctx, int fd, uint32_t events);
+static int connect_directly(struct exchange_call *c, struct err *e);
 
 /* ---- life ---- */
 
@@ -188,7 +191,9 @@ static void on_head(void *ctx, unsigned status, const struct http_header *header
     Skep__ExchangeHeader items[HTTP_ANSWER_HEADERS_MAX], *pointers[HTTP_ANSWER_HEADERS_MAX];
 
     c->held = c->start != NULL && status == 204;
-    if (c->held)
+    if (c->builder == BUILDER_ASKS && status == 404)
+        c->builder = BUILDER_LACKS;
+    if (c->held || c->builder == BUILDER_LACKS)
         return;
     for (size_t i = 0; i < count; i++) {
         if (c->filter != NULL && strcasecmp(headers[i].name, "content-length") == 0)
@@ -214,7 +219,7 @@ static void on_body(void *ctx, const char *data, size_t size)
         execs_add(&c->o.x->execs, c->stack, buf_str(&c->body));
     if (c->filter != NULL)
         exchange_filter_feed(c->filter, data, size);
-    else
+    else if (c->builder != BUILDER_LACKS)
         exchange_end_write(c->end, data, size);
 }
 
@@ -248,6 +253,8 @@ static bool receive(struct exchange_call *c)
         rc = http_answer_end(&c->answer, &e);
     else
         rc = http_answer_feed(&c->answer, data, (size_t)n, &e);
+    if (rc == 0 && c->builder == BUILDER_LACKS)
+        rc = connect_directly(c, &e);
     if (rc == 0 && c->answer.state != HTTP_DONE)
         return true;
     if (rc < 0) {
@@ -336,21 +343,25 @@ static int connect_engine(struct exchange_call *c, struct err *e)
     return 0;
 }
 
-/* Returns whether a caller's header goes to the engine. Hop-by-hop headers are set here, and a line
- * break in a value would inject a header. */
-static bool is_passed_on(const Skep__ExchangeHeader *h)
+/* Engine 30 lacks /grpc, and speaks HTTP/2 on its socket instead. That reaches its
+ * whole API, past the checks of an image policy. */
+static int connect_directly(struct exchange_call *c, struct err *e)
 {
-    static const char *const ours[] = {
-        "host",    "connection", "upgrade",    "transfer-encoding", "te",
-        "trailer", "expect",     "keep-alive", "proxy-connection",  EXCHANGE_VERSION_HEADER
-    };
+    static const char head[] = "HTTP/1.1 101 Switching Protocols\r\n\r\n";
 
-    for (size_t i = 0; i < ARRAY_LEN(ours); i++) {
-        if (strcasecmp(h->name, ours[i]) == 0)
-            return false;
-    }
-    return h->name[0] != '\0' && strpbrk(h->name, "\r\n: \t") == NULL &&
-           strpbrk(h->value, "\r\n") == NULL;
+    if (image_policy_restricts(&c->o.x->image_policy))
+        return err_set(e, ERR_PERMISSION,
+                       "with this engine, BuildKit would bypass the image policy in agentd.conf; "
+                       "build on another node, or with DOCKER_BUILDKIT=0");
+    close_engine(c);
+    buf_clear(&c->out);
+    c->sent = c->events = 0;
+    c->builder = BUILDER_DIRECT;
+    http_answer_deinit(&c->answer);
+    http_answer_init(&c->answer, false, &answer_ops, c);
+    int rc = connect_engine(c, e);
+
+    return rc < 0 ? rc : http_answer_feed(&c->answer, head, strlen(head), e);
 }
 
 /* ---- a container that may want to be in networks of the cluster ---- */
@@ -467,52 +478,6 @@ static const struct attached_start_ops start_ops = { on_start_ready, on_start_en
 
 /* ---- starting ---- */
 
-/* Returns the protocol for the Upgrade header: "h2c" (BuildKit) or "websocket" (attach/ws) if the
- * caller asks for it, else "tcp". */
-static const char *new_protocol(const Skep__ExchangeRequest *r)
-{
-    for (size_t i = 0; i < r->n_headers; i++) {
-        if (strcasecmp(r->headers[i]->name, "upgrade") != 0)
-            continue;
-        if (strcasecmp(r->headers[i]->value, "h2c") == 0)
-            return "h2c";
-        if (strcasecmp(r->headers[i]->value, "websocket") == 0)
-            return "websocket";
-    }
-    return "tcp";
-}
-
-static int put_request(struct exchange_call *c, const Skep__ExchangeRequest *r, const char *path)
-{
-    bool has_length = false;
-    int rc = buf_printf(&c->out, "%s %s HTTP/1.1\r\nHost: docker\r\n", r->method, path);
-
-    for (size_t i = 0; rc == 0 && i < r->n_headers; i++) {
-        const Skep__ExchangeHeader *h = r->headers[i];
-
-        if (!is_passed_on(h))
-            continue;
-        if (strcasecmp(h->name, "content-length") == 0 && c->creating)
-            continue; /* the body may be rewritten */
-        if (strcasecmp(h->name, "content-type") == 0 && engine_calls_pulls(r->method, r->path))
-            continue; /* a form would override the query, and could make the pull an import */
-        has_length = has_length || strcasecmp(h->name, "content-length") == 0;
-        rc = buf_printf(&c->out, "%s: %s\r\n", h->name, h->value);
-    }
-    c->upgrade = r->upgrade;
-    c->chunked = r->has_body && !has_length;
-    if (rc == 0 && c->chunked)
-        rc = buf_append_str(&c->out, "Transfer-Encoding: chunked\r\n");
-    /* Asks for "close" with an upgrade too: an engine that declines it would take the caller's raw
-     * stream for further requests, which the policy has not seen. */
-    if (rc == 0 && r->upgrade)
-        rc = buf_printf(&c->out, "Connection: Upgrade, close\r\nUpgrade: %s\r\n\r\n",
-                        new_protocol(r));
-    else if (rc == 0)
-        rc = buf_append_str(&c->out, "Connection: close\r\n\r\n");
-    return rc;
-}
-
 static void refused_fired(void *ctx, uint64_t now_ms)
 {
     struct exchange_call *c = ctx;
@@ -562,6 +527,9 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
     c->creating = r->has_body && (c->execs || c->plain || network != NULL ||
                                   engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
+    c->upgrade = r->upgrade;
+    if (r->upgrade && !r->has_body && engine_calls_posts(r->method, r->path, "grpc"))
+        c->builder = BUILDER_ASKS;
 }
 
 /* Checks the call and writes the head of the request for the engine. */
@@ -584,7 +552,7 @@ static int prepare(struct exchange_call *c, const Skep__ExchangeRequest *r)
                      EXCHANGE_CALLS_MAX);
     if (rc == 0)
         rc = exchange_range_path(c->o.x, r, allowed, &path, &c->refused);
-    if (rc == 0 && put_request(c, r, path) < 0)
+    if (rc == 0 && exchange_head_write(&c->out, r, path, c->creating, &c->chunked) < 0)
         rc = err_set(&c->refused, ERR_TOO_BIG, "path and headers are too long");
     return rc;
 }

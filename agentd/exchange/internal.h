@@ -69,6 +69,9 @@ void exchange_forward_free(struct exchange_forward *f);
 int exchange_range_path(const struct exchange *x, const Skep__ExchangeRequest *r, const char *path,
                         char **ret, struct err *e) MUST_CHECK;
 int exchange_range_body(const struct exchange *x, struct buf *body, struct err *e) MUST_CHECK;
+/* Appends a request's head (exchange_head.c). rewritten: its body may get another length. */
+int exchange_head_write(struct buf *to, const Skep__ExchangeRequest *r, const char *path,
+                        bool rewritten, bool *ret_chunked) MUST_CHECK;
 /* Appends the answer for EXCHANGE_OVERLAYS_PATH (exchange_overlays.c). */
 int exchange_overlays(const struct exchange *x, struct buf *to, struct err *e) MUST_CHECK;
 

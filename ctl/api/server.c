@@ -330,6 +330,7 @@ int http_server_start(struct http_server *l, int fd, struct err *e)
                                                  .call_bytes = sizeof(struct call),
                                                  .headers = headers,
                                                  .header_count = ARRAY_LEN(headers),
+                                                 .http2_path = "/grpc",
                                                  .begin = begin_request,
                                                  .take_body = take_body,
                                                  .answer = answer,

@@ -7,7 +7,7 @@
 #include "ctl/client/client.h"
 
 enum {
-    SERVER_CONNECTIONS_MAX = 512,         /* per socket; more are closed at once */
+    SERVER_CONNECTIONS_MAX = 512,         /* per socket; more are closed */
     SERVER_HEADERS_MAX = 64,              /* request headers that are passed to an engine */
     SERVER_UNWANTED_BYTES_MAX = 16 << 20, /* discarded body, read only for the client's sake */
 };

@@ -94,6 +94,14 @@ char *engine_calls_path(enum engine_calls allowed, const char *path)
     return restricted != NULL ? restricted : xstrdup(path);
 }
 
+bool engine_calls_posts(const char *method, const char *path, const char *name)
+{
+    struct parts p;
+
+    split(path, &p);
+    return strcmp(method, "POST") == 0 && p.count == 1 && part_is(&p, 0, name);
+}
+
 bool engine_calls_stats(const char *method, const char *path)
 {
     struct parts p;

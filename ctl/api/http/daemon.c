@@ -4,11 +4,16 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include "common/assert.h"
 #include "common/clock.h"
+#include "common/fd.h"
+#include "common/json_member.h"
 #include "common/text.h"
+#include "common/thread.h"
 #include "ctl/api/http/hangup.h"
 #include "ctl/api/http/idle_tracker.h"
 #include "ctl/api/http/limits.h"
@@ -21,6 +26,9 @@ enum {
     STACK_BYTES = 1 << 20,
     BLOCK_BYTES = 128 << 10, /* of a streamed answer */
     DESCRIPTORS = 8192,      /* as in the systemd units */
+    ARRIVALS_MAX = 128,      /* connections that are silent so far, or speak HTTP/2 */
+    ARRIVAL_MS = 1000,       /* a client that is silent for longer must speak HTTP/1.1 */
+    RETRY_MS = 20,
 };
 
 static int fd_of(struct MHD_Connection *connection)
@@ -34,7 +42,9 @@ static int fd_of(struct MHD_Connection *connection)
 static void set_timer(const struct http_call *w, int64_t since_ns)
 {
     const union MHD_ConnectionInfo *i =
-        MHD_get_connection_info(w->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+        w->connection == NULL
+            ? NULL
+            : MHD_get_connection_info(w->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
 
     if (i != NULL && i->socket_context != NULL)
         idle_entry_waits(i->socket_context, since_ns);
@@ -162,6 +172,9 @@ static void add_headers(struct MHD_Response *response, const struct api_header *
 bool http_call_send(struct http_call *w)
 {
     const char *type = NULL;
+
+    if (w->connection == NULL)
+        return true; /* serve_http2() does it */
     struct MHD_Response *response = make_response(w, &type);
 
     if (response == NULL)
@@ -181,6 +194,8 @@ bool http_call_send(struct http_call *w)
 
 /* ---- requests ---- */
 
+static const struct exchange_header http2_header = { "Upgrade", "h2c" };
+
 bool http_call_user(const struct http_call *w, struct remote_user *ret)
 {
     struct http_daemon *d = w->daemon;
@@ -196,6 +211,8 @@ bool http_call_user(const struct http_call *w, struct remote_user *ret)
 
 const char *http_call_header(const struct http_call *w, const char *name)
 {
+    if (w->connection == NULL)
+        return strcmp(name, http2_header.name) == 0 ? http2_header.value : "";
     const char *value = MHD_lookup_connection_value(w->connection, MHD_HEADER_KIND, name);
 
     return value != NULL ? value : "";
@@ -213,6 +230,11 @@ static enum MHD_Result list_header(void *ctx, enum MHD_ValueKind kind, const cha
 
 bool http_call_list_headers(struct http_call *w, size_t count_max)
 {
+    if (w->connection == NULL) {
+        w->request.headers = &http2_header;
+        w->request.header_count = 1;
+        return true;
+    }
     size_t count = (size_t)MHD_get_connection_values(w->connection, MHD_HEADER_KIND, NULL, NULL);
     struct exchange_header *next = arena_array(&w->arena, count, sizeof(*next));
 
@@ -231,7 +253,9 @@ static void *call_new(void *ctx, const char *uri, struct MHD_Connection *connect
     w->connection = connection;
     w->uri = xstrdup(uri);
     w->c = (struct context){ .arena = &w->arena, .warnings = stderr };
-    w->request = (struct api_request){ .c = &w->c, .registry_auth = "", .fd = fd_of(connection) };
+    w->request = (struct api_request){ .c = &w->c,
+                                       .registry_auth = "",
+                                       .fd = connection != NULL ? fd_of(connection) : -1 };
     return w;
 }
 
@@ -292,6 +316,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **i
 
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
         d->connection_count--;
+        d->added_count -= !d->listens;
         idle_entry_free(*idle);
         if (d->service->on_closed != NULL)
             d->service->on_closed(d, connection);
@@ -302,6 +327,94 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **i
         (void)idle_tracker_make_room(d);
     }
     *idle = idle_entry_new(d, fd_of(connection), clock_wall_ns());
+}
+
+/* Treats the connection as a request for an upgrade, so that the same rules apply. A refusal is an
+ * empty SETTINGS frame, and a GOAWAY frame with the reason. */
+static void serve_http2(struct http_daemon *d, int fd)
+{
+    struct http_call *w = call_new(d, d->service->http2_path, NULL);
+    uint8_t refusal[256] = { [3] = 4, [12] = 7, [25] = 7 };
+    enum { LENGTH_AT = 11, PAYLOAD_AT = 18, REASON_AT = 26 };
+
+    w->request.method = "POST";
+    w->request.fd = fd;
+    w->c.now_ns = clock_wall_ns();
+    d->service->begin(w, w->uri);
+    (void)d->service->answer(w);
+    (void)snprintf((char *)refusal + REASON_AT, sizeof(refusal) - REASON_AT, "%s",
+                   json_member_text(w->answer.json, "message"));
+    size_t size = REASON_AT + strlen((char *)refusal + REASON_AT);
+
+    refusal[LENGTH_AT] = (uint8_t)(size - PAYLOAD_AT);
+    if (w->answer.upgraded)
+        splice_both(fd, NULL, 0, TAKE_PTR(w->request.exchange));
+    else
+        (void)fd_send_all(fd, refusal, size);
+    call_free(d, NULL, &(void *){ w }, MHD_REQUEST_TERMINATED_COMPLETED_OK);
+    (void)close(fd);
+}
+
+/* Enforces the limit of connections, because libmicrohttpd 0.9.75 deadlocks when added ones reach
+ * its own. A full server gets a moment to close an idle connection. */
+static void serve_http1(struct http_daemon *d, int fd)
+{
+    struct sockaddr_un from = { .sun_family = AF_UNIX };
+
+    for (int waited_ms = 0; ++d->added_count > d->service->connections_max; waited_ms += RETRY_MS) {
+        d->added_count--;
+        if (waited_ms >= ARRIVAL_MS) {
+            (void)close(fd);
+            return;
+        }
+        (void)poll(NULL, 0, RETRY_MS);
+    }
+    /* libmicrohttpd closes fd on failure. */
+    if (MHD_add_connection(d->mhd, fd, (const struct sockaddr *)&from, sizeof(from)) != MHD_YES)
+        d->added_count--;
+}
+
+struct arrival {
+    struct http_daemon *daemon;
+    int fd;
+};
+
+/* libmicrohttpd would refuse HTTP/2, so the first bytes are looked at before it gets them. */
+static void *sort_arrival(void *ctx)
+{
+    CLEANUP_FREE struct arrival *a = ctx;
+    struct pollfd p = { .fd = a->fd, .events = POLLIN };
+    char first[5] = "";
+
+    if (poll(&p, 1, ARRIVAL_MS) > 0 && recv(a->fd, first, 4, MSG_PEEK) > 0 &&
+        strcmp(first, "PRI ") == 0)
+        serve_http2(a->daemon, a->fd);
+    else
+        serve_http1(a->daemon, a->fd);
+    a->daemon->arrival_count--;
+    return NULL;
+}
+
+static void *accept_arrivals(void *ctx)
+{
+    struct http_daemon *d = ctx;
+
+    (void)fd_set_blocking(d->listener_fd, true);
+    for (;;) {
+        struct arrival *a = xcalloc(1, sizeof(*a));
+
+        *a = (struct arrival){ d, fd_accept(d->listener_fd) };
+        if (++d->arrival_count <= ARRIVALS_MAX && a->fd >= 0 &&
+            thread_start(sort_arrival, a, NULL, NULL) == 0)
+            continue;
+        d->arrival_count--;
+        if (a->fd >= 0)
+            serve_http1(d, a->fd);
+        else
+            (void)poll(NULL, 0, RETRY_MS); /* most likely out of descriptors */
+        free(a);
+    }
+    return NULL;
 }
 
 /* Raises a shell's usual limit of 256 or 1024, with which a few hundred requests would leave no
@@ -334,26 +447,28 @@ int http_daemon_start(struct http_daemon *d, int fd, struct err *e)
     allow_descriptors();
     d->handed_over = fd < 0;
     (void)pthread_mutex_init(&d->users_lock, NULL);
-    flags |= d->handed_over ? MHD_USE_NO_LISTEN_SOCKET : 0;
+    d->listener_fd = fd;
+    d->listens = fd >= 0 && d->service->http2_path == NULL;
+    flags |= d->listens ? 0 : MHD_USE_NO_LISTEN_SOCKET;
     flags |= d->certificate_pem != NULL ? MHD_USE_TLS : MHD_ALLOW_UPGRADE;
     d->mhd = MHD_start_daemon(
         flags, 0, NULL, NULL, on_request, d, MHD_OPTION_URI_LOG_CALLBACK, call_new, d,
         MHD_OPTION_NOTIFY_COMPLETED, call_free, d, MHD_OPTION_NOTIFY_CONNECTION, on_connection, d,
-        MHD_OPTION_CONNECTION_LIMIT, d->service->connections_max,
+        MHD_OPTION_CONNECTION_LIMIT, d->service->connections_max * (d->listens ? 1 : 2),
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HEAD_BYTES_MAX, MHD_OPTION_THREAD_STACK_SIZE,
-        (size_t)STACK_BYTES, MHD_OPTION_ARRAY, d->handed_over ? none : listen_at, MHD_OPTION_ARRAY,
+        (size_t)STACK_BYTES, MHD_OPTION_ARRAY, d->listens ? listen_at : none, MHD_OPTION_ARRAY,
         d->certificate_pem != NULL ? tls : none, MHD_OPTION_END);
     if (d->mhd == NULL && d->certificate_pem != NULL)
         return err_set(e, ERR_IO,
                        "cannot serve HTTPS: --tls-cert and --tls-key must be PEM files that belong "
                        "together, and the key must have no password");
-    return d->mhd != NULL ? 0 : err_set(e, ERR_IO, "cannot serve HTTP");
+    if (d->mhd == NULL)
+        return err_set(e, ERR_IO, "cannot serve HTTP");
+    return d->listens || d->handed_over ? 0 : thread_start(accept_arrivals, d, NULL, e);
 }
 
 void http_daemon_add(struct http_daemon *d, int fd, const struct remote_user *user)
 {
-    struct sockaddr_un from = { .sun_family = AF_UNIX };
-
     (void)pthread_mutex_lock(&d->users_lock);
     if ((size_t)fd >= d->user_count) {
         d->user_count = (size_t)fd + 1;
@@ -361,8 +476,7 @@ void http_daemon_add(struct http_daemon *d, int fd, const struct remote_user *us
     }
     d->users[fd] = *user;
     (void)pthread_mutex_unlock(&d->users_lock);
-    /* libmicrohttpd closes fd on failure. */
-    (void)MHD_add_connection(d->mhd, fd, (const struct sockaddr *)&from, sizeof(from));
+    serve_http1(d, fd);
 }
 
 void http_daemon_stop(struct http_daemon *d)

@@ -12,7 +12,7 @@
 /* The state of a request, from its request line to the last byte of the response. */
 struct http_call {
     struct http_daemon *daemon;
-    struct MHD_Connection *connection;
+    struct MHD_Connection *connection; /* NULL: the client speaks HTTP/2 */
     char *uri;
     bool begun;
     struct buf body; /* the owner sets its limit and fills it */
@@ -24,13 +24,16 @@ struct http_call {
 };
 
 struct http_service {
-    unsigned connections_max; /* more are closed at once */
+    unsigned connections_max; /* more are closed */
     size_t call_bytes;        /* of the owner's struct, which begins with a struct http_call */
     /* A stream ends when its client stops reading or closes its own direction. Docker's clients do
      * both and still want the rest. */
     bool streams_expire;
     const struct api_header *headers; /* of every response */
     size_t header_count;
+    /* If set, a client that begins with HTTP/2 at a listening socket counts as asking for an
+     * upgrade at this path. Such a daemon cannot be stopped. */
+    const char *http2_path;
 
     /* The headers have arrived. path is decoded and has no query. */
     void (*begin)(struct http_call *w, const char *path);
@@ -48,7 +51,9 @@ struct http_daemon {
 
     struct MHD_Daemon *mhd;
     bool handed_over; /* its connections come from http_daemon_add() */
-    _Atomic unsigned connection_count;
+    bool listens;     /* libmicrohttpd accepts them itself */
+    int listener_fd;
+    _Atomic unsigned connection_count, arrival_count, added_count;
     /* The users of those connections, by descriptor. An entry stays until its number is reused. */
     struct remote_user *users;
     size_t user_count;
