@@ -5,9 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agentd/engine/docker/json.h"
 #include "agentd/logs/keeper.h"
 #include "agentd/logs/relay.h"
 #include "agentd/networks/attached/attached.h"
+#include "agentd/tasks/builds.h"
 #include "agentd/tasks/executor/executor.h"
 #include "agentd/tasks/faults.h"
 #include "agentd/tasks/fence.h"
@@ -30,6 +32,7 @@ enum {
 struct tasks {
     struct agent *ag;
     struct usage *usage;
+    struct builds *builds;
     struct loop_timer retry_timer, excused_timer;
     uint64_t retry_at_ms;
     bool draining;
@@ -619,6 +622,7 @@ static void tasks_destroy(struct agent *ag)
     loop_timer_cancel(ag->loop, &t->retry_timer);
     loop_timer_cancel(ag->loop, &t->excused_timer);
     usage_free(t->usage);
+    builds_free(t->builds);
     free(t->started_dir);
     free(t);
     ready_free(ag->ready);
@@ -652,6 +656,13 @@ static void on_networks_changed(struct agent *ag)
 {
     tasks_feed_all(ag->tasks, TASK_EV_NETWORKS);
     tasks_hint_unheld(ag->tasks);
+}
+
+static void on_engine_info(struct agent *ag, const char *info, size_t size)
+{
+    json_auto_t *o = docker_json_parse(info, size, NULL);
+
+    builds_watch(&ag->tasks->builds, ag->loop, docker_json_str(o, "DockerRootDir"));
 }
 
 static void on_engine_ready(struct agent *ag)
@@ -693,6 +704,7 @@ const struct agent_part agent_tasks_part = {
     .on_engine_ready = on_engine_ready,
     .on_engine_lost = on_engine_lost,
     .on_engine_stream = on_engine_stream,
+    .on_engine_info = on_engine_info,
     .on_container = tasks_hint,
     .on_listed = on_listed,
     .on_mirrors_changed = tasks_follow_mirrors,

@@ -207,6 +207,19 @@ static const char *written_path(struct arena *a, const Skep__ServiceSpec *spec,
     return m->read_only ? NULL : whole ? source : bind_data_path(a, spec, m);
 }
 
+bool data_is_written_by(const Skep__ServiceSpec *spec)
+{
+    const Skep__ContainerSpec *c = spec->task != NULL ? spec->task->container : NULL;
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        if ((c->mounts[i]->type == SKEP__MOUNT__TYPE__VOLUME && !c->mounts[i]->read_only) ||
+            written_path(&a, spec, c->mounts[i]) != NULL)
+            return true;
+    }
+    return false;
+}
+
 enum data_fate data_fate_of_folders(struct arena *a, const Skep__ServiceSpec *spec, bool runs_there,
                                     const struct data_loss *loss, const char **ret_paths)
 {

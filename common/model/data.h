@@ -11,6 +11,8 @@
 
 /* Tells whether a mount is of a volume on the host's own disk, named or not. */
 bool volume_mount_is_local(const Skep__Mount *m);
+/* Tells whether the tasks of this spec can write to a volume, or to a folder of their host. */
+bool data_is_written_by(const Skep__ServiceSpec *spec);
 bool volume_is_claimed_by(const Skep__Volume *v, const char *service);
 /* Returns the move or failover that is under way, or NULL. */
 const Skep__VolumeOperation *volume_moving(const Skep__Volume *v);

@@ -197,6 +197,7 @@ static int run_build(struct builder *o, const struct project_service *s, struct 
         .pull = o->pull || is_true(section, "pull"),
         .options = joined(a, &options, &o->options),
         .node = o->node,
+        .avoid_data = o->avoid_data,
         .output = o->quiet ? NULL : p->ctl->err,
     };
 

@@ -14,7 +14,7 @@ struct builder {
     struct strings args;    /* NAME=value, after those of the file */
     struct strings options; /* further options of `docker build` */
     const char *node;       /* NULL or "": where the image was built before */
-    bool no_cache, pull, quiet;
+    bool no_cache, pull, quiet, avoid_data;
     struct built *built; /* private */
 };
 

@@ -182,6 +182,8 @@ int image_build(struct context *c, const struct image_build *b, struct cluster_i
     if (rc == 0)
         rc = image_nodes_choose(c, &(struct image_choice){ in.name, b->node, b->platform },
                                 &in.node, e);
+    if (rc == 0 && b->avoid_data && (b->node == NULL || b->node[0] == '\0'))
+        rc = image_nodes_avoid_data(c, &in.node, e);
     if (rc == 0 && client_is_dry(c->client))
         return pretend(c, &in, ret, e);
     if (rc == 0)

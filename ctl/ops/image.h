@@ -36,6 +36,7 @@ struct image_build {
      * "--add-host=a:1.2.3.4", "--build-context=a=/b", "--cache-from=a" or "--shm-size=1g". */
     const char *const *options;
     const char *node; /* builds there; by default where this name was built before */
+    bool avoid_data;  /* without `node`, builds on a node that has no data, if there is one */
     FILE *output;     /* gets the build's output; NULL shows it only in a failure's warning */
 };
 

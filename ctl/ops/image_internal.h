@@ -29,6 +29,9 @@ struct image_choice {
 /* Chooses the node on which an image enters the cluster. */
 int image_nodes_choose(struct context *c, const struct image_choice *want, const Skep__Node **ret,
                        struct err *e) MUST_CHECK;
+/* Replaces *node by an active one of its architecture that has no data, or else warns. It takes the
+ * first by name, so that a project's images find each other and their cache. */
+int image_nodes_avoid_data(struct context *c, const Skep__Node **node, struct err *e) MUST_CHECK;
 const char *image_node_machine(const Skep__Node *n); /* such as "x86_64"; "" if unknown */
 /* Returns a node's architecture if it is certain that no node has the platform, and else NULL. */
 const char *image_nodes_instead_of(struct context *c, const char *platform);

@@ -4,11 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/data.h"
 #include "common/model/image_name.h"
 #include "common/model/level.h"
+#include "common/model/task.h"
 #include "common/text_list.h"
 #include "ctl/ops/cluster.h"
+#include "ctl/ops/mirror_view.h"
 #include "ctl/ops/redact.h"
+#include "ctl/ops/task.h"
 
 enum { COPIES = 2, FAILURES_MAX = 3, LOOKED_AT_MAX = 8 };
 
@@ -206,6 +210,64 @@ int image_nodes_choose(struct context *c, const struct image_choice *want, const
             return 0;
     }
     return err_wrap(e, rc, "no node can take the image");
+}
+
+/* Lists the ids of the nodes that hold a claimed volume or a mirror, or whose tasks write data. */
+static int list_with_data(struct context *c, struct strings *ret, struct err *e)
+{
+    struct objects volumes = { 0 }, mirrors = { 0 }, services = { 0 }, tasks = { 0 };
+    struct strings writers = { 0 };
+    int rc = object_list(c, SKEP__KIND__KIND_SERVICE, NULL, &services, e);
+
+    for (size_t i = 0; i < services.count; i++) {
+        if (data_is_written_by(services.items[i]->service->spec))
+            strings_add(c->arena, &writers, services.items[i]->service->id);
+    }
+    if (rc == 0 && writers.count > 0)
+        rc = tasks_of_services(c, writers.items, writers.count, &tasks, e);
+    if (rc == 0)
+        rc = object_list(c, SKEP__KIND__KIND_VOLUME, NULL, &volumes, e);
+    if (rc == 0)
+        rc = mirror_view_list(c, &mirrors, e);
+    for (size_t i = 0; i < tasks.count; i++) {
+        if (task_is_on_node(tasks.items[i]->task))
+            strings_add_once(c->arena, ret, tasks.items[i]->task->node_id);
+    }
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (volumes.items[i]->volume->n_claims > 0)
+            strings_add_once(c->arena, ret, volumes.items[i]->volume->holder->node_id);
+    }
+    for (size_t i = 0; i < mirrors.count; i++) {
+        for (size_t k = 0; k < mirrors.items[i]->mirror->n_sides; k++)
+            strings_add_once(c->arena, ret, mirrors.items[i]->mirror->sides[k]->node_id);
+    }
+    return rc;
+}
+
+int image_nodes_avoid_data(struct context *c, const Skep__Node **node, struct err *e)
+{
+    const Skep__Node *best = NULL;
+    struct image_nodes nodes = { 0 };
+    struct strings with_data = { 0 };
+    int rc = list_with_data(c, &with_data, e);
+
+    if (rc == 0)
+        rc = image_nodes_list(c, NULL, &nodes, e);
+    for (size_t i = 0; i < nodes.count; i++) {
+        const Skep__Node *n = nodes.items[i];
+
+        if (node_takes_tasks(n) && n->description->disk_full[0] == '\0' &&
+            strcmp(image_node_machine(n), image_node_machine(*node)) == 0 &&
+            !strings_has(&with_data, n->id) &&
+            (best == NULL || strcmp(node_name(n), node_name(best)) < 0) &&
+            fetch_on(c, n, "", NULL) == 0)
+            best = n;
+    }
+    if (rc == 0 && best == NULL)
+        (void)fprintf(c->warnings, "Warning: no node without data can build, so %s does.\n",
+                      node_name(*node));
+    *node = best != NULL ? best : *node;
+    return rc;
 }
 
 /* ---- the second node ---- */

@@ -10,6 +10,7 @@
 #include "agentd/tasks/core/networks.h"
 #include "agentd/session/core/plain.h"
 #include "agentd/tasks/core/resources.h"
+#include "common/model/data.h"
 #include "common/model/task_features.h"
 #include "common/model/task_name.h"
 
@@ -259,6 +260,18 @@ static void add_dns(struct build *b, json_t *host, bool overlay)
     build_strings_if(b, host, "DnsOptions", c->dns_options, c->n_dns_options);
 }
 
+/* DEVIATION: The kernel ends tasks without data first. Raising their score needs no privilege, and
+ * exposes no process of the host. A task with data that leaks still goes first once one of its
+ * processes has half of the memory more than the others. */
+static int64_t oom_score(const struct build *b)
+{
+    enum { WITHOUT_DATA = 500 };
+    bool has_data = data_is_written_by(b->assignment->spec) ||
+                    (b->assignment->task->keeps_volumes && b->node->image_volume_count > 0);
+
+    return b->spec->oom_score_adj != 0 || has_data ? b->spec->oom_score_adj : WITHOUT_DATA;
+}
+
 static void add_host_config(struct build *b, json_t *body)
 {
     const Skep__ContainerSpec *c = b->spec;
@@ -277,7 +290,7 @@ static void add_host_config(struct build *b, json_t *body)
     build_strings_if(b, host, "CapAdd", c->cap_add, c->n_cap_add);
     build_strings_if(b, host, "CapDrop", c->cap_drop, c->n_cap_drop);
     build_sysctls(b, host);
-    build_int_if(b, host, "OomScoreAdj", c->oom_score_adj);
+    build_int_if(b, host, "OomScoreAdj", oom_score(b));
     build_int_if(b, host, "ShmSize", (int64_t)c->shm_size);
     build_int_if(b, host, "CpuShares", (int64_t)c->cpu_shares);
     build_str_if(b, host, "CpusetCpus", c->cpuset_cpus);

@@ -122,6 +122,7 @@ static int read_build_options(struct ctl *c, struct builder *o, struct err *e)
         strings_add(&c->arena, &o->options,
                     arena_printf(&c->arena, "--memory=%s", flags_string(c->flags, "memory")));
     o->node = flags_string(c->flags, "node");
+    o->avoid_data = flags_bool(c->flags, "avoid-data");
     o->no_cache = flags_bool(c->flags, "no-cache");
     o->pull = flags_bool(c->flags, "pull");
     o->quiet = flags_bool(c->flags, "quiet");
@@ -302,7 +303,8 @@ const struct cmd command_compose_build = {
     .name = "compose build", .run = compose_build, ARGS(0, CMD_ARGS_ANY, "[SERVICE...]"), .complete = "compose-service",
     .summary = "Build the images of a project",
     .details = "The next 'ctl compose up' rolls them out.",
-    OPTIONS(LIST("build-arg", 0, NULL, "Set a build-time variable", NULL),
+    OPTIONS(BOOL("avoid-data", 0, "Build on a node without volumes, mirrors or written folders, if there is one"),
+            LIST("build-arg", 0, NULL, "Set a build-time variable", NULL),
             HIDDEN("builder", FLAG_STRING),
             HIDDEN("check", FLAG_BOOL),
             HIDDEN("compress", FLAG_BOOL),

@@ -124,7 +124,7 @@ TEST(smallest_body)
     ck_assert_str_eq(plan.name, "web.2.t1");
     ck_assert_str_eq(
         plan.body,
-        "{\"HostConfig\":{\"RestartPolicy\":{\"Name\":\"no\"}},"
+        "{\"HostConfig\":{\"OomScoreAdj\":500,\"RestartPolicy\":{\"Name\":\"no\"}},"
         "\"Image\":\"nginx:latest\",\"Labels\":{\"com.docker.swarm.node.id\":\"node1\","
         "\"com.docker.swarm.service.id\":\"s1\","
         "\"com.docker.swarm.service.name\":\"web\",\"com.docker.swarm.task\":\"\","
