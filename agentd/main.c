@@ -139,6 +139,11 @@ static const struct flag table[] = {
       .default_text = "info",
       .help = "error, warn, info or debug",
       .choices = "error|warn|info|debug" },
+    { .name = "forecast-hour",
+      .kind = FLAG_DURATION,
+      .help = "For tests: the time that a forecast takes for an hour, from 1s to 1h",
+      .default_text = "1h",
+      .hidden = true },
     { .name = "generate-man",
       .kind = FLAG_BOOL,
       .help = "Print the manual page and exit",
@@ -275,6 +280,8 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     s->agent.run_dir = flags_string(f, "run-dir");
     s->agent.engine_socket = engine;
     s->agent.kept_log_bytes = (uint64_t)flags_bytes(f, "keep-logs");
+    s->agent.forecast_hour_ms =
+        (uint32_t)MIN(MAX(flags_duration(f, "forecast-hour") / 1000000, 1000), 3600 * 1000);
     s->agent.keep_images = flags_bool(f, "keep-images");
     s->agent.allow_engine_access = flags_bool(f, "allow-engine-access");
     if (log_level_parse(flags_string(f, "log-level"), &s->level) < 0)

@@ -31,7 +31,8 @@
     X(agent_volumes_part) \
     X(agent_backups_part) \
     X(agent_exchange_part) \
-    X(agent_inventory_part)
+    X(agent_inventory_part) \
+    X(agent_outlook_part)
 /* clang-format on */
 
 #define DECLARE(name) extern const struct agent_part name;

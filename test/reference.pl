@@ -519,6 +519,8 @@ more tasks than that. [deploy/monitoring](../../deploy/monitoring/README.md) has
 so a very short job may show none. CPU time is also not counted while the agent has no connection to the leader. A new leader counts from 0.
 With over 1500 services and very long names, some services lack these two metrics.
 
+**Hosts.** The metrics of [disks, memory and reboots](nodes.md#what-needs-attention-soon) cover 250 connected nodes and 250 file systems. A mirror's have the label `mirror`, and the others `folder`.
+
 **Requests.** Only the leader reports `skep_route_*`, for about 1500 [routes](https.md#counts-and-latencies). A new leader counts from 0, so
 use `sum by (route) (rate(...))` over all managers.
 

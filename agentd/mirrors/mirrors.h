@@ -79,5 +79,8 @@ uint16_t mirrors_port_to_check(const struct mirrors *m, bool encrypted);
 const Skep__MirrorSupport *mirrors_support(const struct mirrors *m);
 /* Returns the block device that holds a folder, or 0. It may block. Any thread. */
 dev_t counters_host_device(const char *folder);
+/* Returns the release with the flavour of `release` that the system below root would boot, to be
+ * freed, or NULL. It may block. Any thread. */
+char *next_kernel_like(const char *root, const char *release);
 
 #endif

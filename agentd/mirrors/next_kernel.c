@@ -1,6 +1,7 @@
 /* Finds the kernel that this host would boot, and checks that it has the DRBD that mirrors need. */
 #include "agentd/mirrors/internal.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -27,8 +28,16 @@ static char *read_menu(const char *root)
     return xasprintf("%s%s", is_saved ? buf_str(&saved) : "", buf_str(&menu));
 }
 
+/* Returns "-cloud-amd64" of "6.1.0-28-cloud-amd64". */
+static const char *flavour_of(const char *release)
+{
+    while (*release != '\0' && (*release != '-' || !isalpha((unsigned char)release[1])))
+        release++;
+    return release;
+}
+
 /* Returns the release that GRUB names first, or else the highest, or NULL if there is none. */
-static char *find_release(const char *root, struct stat *ret_index)
+static char *find_release(const char *root, const char *like, struct stat *ret_index)
 {
     CLEANUP_FREE char *boot = xasprintf("%s/boot", root), *menu = read_menu(root);
     CLEANUP_DIR DIR *dir = opendir(boot);
@@ -36,7 +45,8 @@ static char *find_release(const char *root, struct stat *ret_index)
     char *best = NULL;
 
     for (const struct dirent *d = folder_next(dir); d != NULL; d = folder_next(dir)) {
-        if (strncmp(d->d_name, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) != 0)
+        if (strncmp(d->d_name, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) != 0 ||
+            (like != NULL && strcmp(flavour_of(d->d_name), flavour_of(like)) != 0))
             continue;
         const char *release = d->d_name + strlen(IMAGE_PREFIX), *named = strstr(menu, release);
         CLEANUP_FREE char *path = xasprintf("%s/lib/modules/%s/modules.dep.bin", root, release);
@@ -54,10 +64,15 @@ static char *find_release(const char *root, struct stat *ret_index)
     return best;
 }
 
+char *next_kernel_like(const char *root, const char *release)
+{
+    return find_release(root, release, &(struct stat){});
+}
+
 void next_kernel_check(struct next_kernel *k, const char *root)
 {
     struct stat index = { 0 };
-    CLEANUP_FREE char *release = find_release(root, &index);
+    CLEANUP_FREE char *release = find_release(root, NULL, &index);
     CLEANUP_BUF struct buf output = BUF_INIT(VERSION_BYTES_MAX);
     const char *argv[] = { "modinfo", "-b", root, "-k", release, "-F", "version", "drbd", NULL };
     const struct spawn s = { .argv = argv, .streams = { SPAWN_NULL, SPAWN_PIPE, SPAWN_NULL } };

@@ -16,7 +16,7 @@ struct description {
     void (*on_change)(void *ctx);
     void *ctx;
     char fault[FAULT_COUNT][FAULT_BYTES_MAX]; /* the reason for each; "" while it works */
-    char no_proxy[FAULT_BYTES_MAX];
+    char no_proxy[FAULT_BYTES_MAX], reboot_reason[FAULT_BYTES_MAX];
     char mirrors_lack[FAULT_BYTES_MAX], boot_lack[FAULT_BYTES_MAX];
     Skep__MirrorSupport mirrors;
     struct arena arena;
@@ -109,6 +109,8 @@ void description_set_engine(struct description *ds, struct arena *a, Skep__NodeD
     d->mirrors = ds->message->mirrors;
     d->no_proxy = ds->message->no_proxy;
     d->proxy_fails = ds->message->proxy_fails;
+    d->reboot_needed_since = ds->message->reboot_needed_since;
+    d->reboot_reason = ds->message->reboot_reason;
     d->floating = ds->message->floating;
     d->engine_down = ds->message->engine_down;
     d->shutting_down = ds->message->shutting_down;
@@ -167,6 +169,16 @@ void description_set_proxy_fails(struct description *ds, bool fails)
     if (ds->message->proxy_fails == fails)
         return;
     ds->message->proxy_fails = fails;
+    changed(ds);
+}
+
+void description_set_reboot(struct description *ds, int64_t since_ns, const char *reason)
+{
+    if (ds->message->reboot_needed_since == since_ns && strcmp(ds->reboot_reason, reason) == 0)
+        return;
+    plain_format(ds->reboot_reason, sizeof(ds->reboot_reason), "%s", reason);
+    ds->message->reboot_reason = ds->reboot_reason;
+    ds->message->reboot_needed_since = since_ns;
     changed(ds);
 }
 

@@ -50,6 +50,8 @@ void description_set_no_proxy(struct description *ds, const char *why);
 /* support is copied. NULL changes nothing. */
 void description_set_mirrors(struct description *ds, const Skep__MirrorSupport *support);
 void description_set_proxy_fails(struct description *ds, bool fails);
+/* since_ns is 0 if no reboot is needed. reason comes from plain_format(). */
+void description_set_reboot(struct description *ds, int64_t since_ns, const char *reason);
 /* Copies the report. */
 void description_set_floating(struct description *ds, const Skep__FloatingReport *report);
 /* network is borrowed until the next call, and may be NULL. */

@@ -8,6 +8,8 @@
 #include "common/mem.h"
 
 enum { HEAD_BYTES = 512, PPM = 1000000 };
+/* Memory is low below both limits. Time with enough of it counts six times against that. */
+enum { LOW_PERCENT = 10, LOW_KIB = 2 << 20, RECOVERY = 6, STEP_MS_MAX = 60 * 1000 };
 /* The columns of /proc/stat. The guests' time, which follows them, is included in the first two. */
 enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, STEAL, COLUMNS };
 
@@ -62,7 +64,7 @@ static bool sample_cpu(struct host_usage *u, const char *proc)
     return known;
 }
 
-static bool sample_memory(struct host_usage *u, const char *proc)
+static bool sample_memory(struct host_usage *u, const char *proc, uint64_t step_ms)
 {
     uint64_t total_kib = 0, available_kib = 0;
     char text[HEAD_BYTES];
@@ -71,15 +73,24 @@ static bool sample_memory(struct host_usage *u, const char *proc)
         !numbers_after(text, "MemAvailable:", &available_kib, 1))
         return false;
     u->result.memory_bytes = (total_kib - MIN(available_kib, total_kib)) * 1024;
+    u->result.memory_available_bytes = MIN(available_kib, total_kib) * 1024;
+    if (available_kib < MIN(total_kib / 100 * LOW_PERCENT, (uint64_t)LOW_KIB))
+        u->low_ms = MIN(u->low_ms + step_ms, (uint64_t)HOST_MEMORY_SHORT_MS);
+    else
+        u->low_ms -= MIN(u->low_ms, RECOVERY * step_ms);
+    u->result.memory_short = u->is_short =
+        u->low_ms == HOST_MEMORY_SHORT_MS || (u->is_short && u->low_ms > 0);
     return true;
 }
 
 Skep__HostUsage *host_usage_get(struct host_usage *u, const char *proc, uint64_t now_ms)
 {
     if (now_ms >= u->due_ms) {
+        uint64_t step_ms = MIN(now_ms - u->due_ms + HOST_USAGE_INTERVAL_MS, (uint64_t)STEP_MS_MAX);
+
         u->due_ms = now_ms + HOST_USAGE_INTERVAL_MS;
         skep__host_usage__init(&u->result);
-        u->measured = sample_cpu(u, proc) && sample_memory(u, proc);
+        u->measured = sample_cpu(u, proc) && sample_memory(u, proc, step_ms);
     }
     return u->measured ? &u->result : NULL;
 }

@@ -8,11 +8,13 @@
 #include "proto/health.pb-c.h"
 
 enum { HOST_USAGE_INTERVAL_MS = 4000 };
+enum { HOST_MEMORY_SHORT_MS = 30 * 60 * 1000 }; /* longer than most builds */
 
 struct host_usage { /* all zero before the first sample */
     uint64_t due_ms;
     uint64_t busy_ticks, total_ticks;
-    bool measured;
+    uint64_t low_ms; /* for which little memory has been available */
+    bool measured, is_short;
     Skep__HostUsage result;
 };
 

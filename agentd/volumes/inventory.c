@@ -94,13 +94,21 @@ static void on_measured(void *ctx)
 
     volume_sizes_take(in->measure, &sizes, &took_ms);
     volume_sizes_free(TAKE_PTR(in->measure));
-    in->rested_ms = loop_now_ms(in->ag->loop) + MEASURE_REST * took_ms;
-    in->measure_ms = MIN(2 * in->measure_ms, (uint32_t)PERIOD_MS);
+    /* Sizes must keep up with the forecasts, also where a test shortens their hour. */
+    const uint32_t haste = FORECAST_HOUR_MS / (in->ag->o.forecast_hour_ms ?: FORECAST_HOUR_MS);
+
+    in->rested_ms = loop_now_ms(in->ag->loop) + MEASURE_REST * took_ms / haste;
+    in->measure_ms = MIN(2 * in->measure_ms, MAX(PERIOD_MS / haste, 1000U));
     measure_later(in);
     if (!volume_list_equal(&sizes, &in->sizes))
         note_change(in);
     volume_list_deinit(&in->sizes);
     in->sizes = sizes;
+}
+
+const struct volume_list *inventory_sizes(const struct inventory *in)
+{
+    return &in->sizes;
 }
 
 static void measure_now(void *ctx, uint64_t now_ms)

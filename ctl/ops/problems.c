@@ -153,6 +153,7 @@ json_t *problems_json(struct arena *a, const Skep__ProblemListResponse *list, bo
     (void)json_object_set_new(o, "Healthy", json_boolean(problems_healthy(list)));
     (void)json_object_set_new(o, "Frozen", json_boolean(list->frozen));
     (void)json_object_set_new(o, "Problems", rows_json(a, list->open, list->n_open));
+    (void)json_object_set_new(o, "Upcoming", rows_json(a, list->upcoming, list->n_upcoming));
     (void)json_object_set_new(o, "Recent", rows_json(a, list->recent, list->n_recent));
     (void)json_object_set_new(o, "Omitted", json_integer(list->open_omitted));
     (void)json_object_set_new(o, "Unchecked", unchecked);

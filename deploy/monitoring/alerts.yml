@@ -157,6 +157,18 @@ groups:
 
   - name: problems
     rules:
+      # These are notices, which SkepProblem leaves out.
+      - alert: SkepNeedsAttentionSoon
+        expr: >-
+          max by (code, kind, name, id) (skep_problem{
+            code=~"node-disk-filling|mirror-full-soon|node-memory-short|node-reboot-pending"
+          })
+        for: 15m
+        keep_firing_for: 1m
+        labels: {severity: notice}
+        annotations:
+          summary: The {{ $labels.kind }} {{ $labels.name }} has the notice {{ $labels.code }}. Run `ctl status`.
+
       # This covers all else that `ctl status` lists, including the codes of later versions.
       - alert: SkepProblem
         expr: >-

@@ -84,8 +84,10 @@ void cluster_health_call(struct incoming *in)
     Skep__ClusterHealthResponse answer = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
 
     health_gather(calls, &in->arena, &answer);
-    for (size_t i = 0; i < answer.n_nodes; i++)
-        answer.nodes[i]->lacks = NULL; /* the list of problems has them, within its bounds */
+    for (size_t i = 0; i < answer.n_nodes; i++) {
+        answer.nodes[i]->lacks = NULL; /* the list of problems has both, within its bounds */
+        answer.nodes[i]->n_forecasts = 0;
+    }
     add_standbys(replica_store(calls->replica), &in->arena, &answer);
     rights_reply(in, &answer.base);
 }

@@ -284,8 +284,13 @@ void metrics_call(struct incoming *in)
             object_metrics_write(&x, replica_store(calls->replica),
                                  replica_dispatcher(calls->replica), &limits,
                                  replica_env(calls->replica).wall_ns);
-        if (replica_leading(calls->replica))
+        if (replica_leading(calls->replica)) {
+            Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+
+            dispatcher_health(replica_dispatcher(calls->replica), &in->arena, &health);
+            object_metrics_write_hosts(&x, replica_store(calls->replica), &health);
             object_metrics_write_problems(&x, problem_calls_list(calls));
+        }
     }
     CALLS_EACH_PART(calls, put_metrics, calls, &x);
     (void)fclose(x.out);

@@ -5,11 +5,14 @@
 
 #include "common/arena.h"
 #include "common/model/compose_rules.h"
+#include "common/utf8.h"
 #include "managerd/access/core/access.h"
+#include "managerd/health/core/problems/problems.h"
 #include "managerd/model/spec.h"
 #include "managerd/store/each.h"
+#include "managerd/store/levels.h"
 
-enum { LABEL_BYTES = 64 };
+enum { LABEL_BYTES = 64, HOST_ROWS = 250 };
 /* The usage gets what the services' other metrics leave of their share of a message. */
 enum { SERVICES_BYTES_MAX = 1750 << 10, USAGE_ROW_BYTES = 400 };
 
@@ -274,6 +277,69 @@ static size_t put_nodes(struct exposition *x, const struct store *s,
     return count - shown;
 }
 
+static void put_disks(struct exposition *x, const struct store *s,
+                      const Skep__ClusterHealthResponse *health)
+{
+    static const char *const families[][2] = {
+        { "skep_node_disk_size_bytes", "Size of a node's file system, or of a mirror on it." },
+        { "skep_node_disk_free_bytes", "Free space of a node's file system or mirror." },
+        { "skep_node_disk_full_in_seconds",
+          "Time until a disk or mirror is full. Absent without steady growth." },
+    };
+    char node[LABEL_BYTES], folder[LABEL_BYTES], mirror[LABEL_BYTES];
+
+    for (size_t f = 0; f < ARRAY_LEN(families); f++) {
+        exposition_family(x, families[f][0], families[f][1]);
+        for (size_t i = 0, rows = 0; i < health->n_nodes; i++) {
+            const Skep__NodeHealth *h = health->nodes[i];
+            const ProtobufCMessage *n = store_get(s, SKEP__KIND__KIND_NODE, h->node_id);
+
+            for (size_t k = 0; n != NULL && k < h->n_forecasts && rows++ < HOST_ROWS; k++) {
+                const Skep__DiskForecast *d = h->forecasts[k];
+                const ProtobufCMessage *m = store_get(s, SKEP__KIND__KIND_MIRROR, d->mirror_id);
+                const uint64_t values[] = { d->size_bytes, d->free_bytes, d->full_in_s };
+
+                copy_label(object_name(n), node);
+                copy_label(utf8_tail(d->folder, LABEL_BYTES - 1), folder);
+                copy_label(m != NULL ? object_name(m) : d->mirror_id, mirror);
+                if (f + 1 < ARRAY_LEN(families) || d->bytes_per_day > 0)
+                    exposition_sample(x, (double)values[f], "node", node, "node_id", h->node_id,
+                                      "folder", folder, "mirror", mirror, NULL);
+            }
+        }
+    }
+}
+
+void object_metrics_write_hosts(struct exposition *x, const struct store *s,
+                                const Skep__ClusterHealthResponse *health)
+{
+    static const char *const families[][2] = {
+        { "skep_node_memory_used_bytes", "Memory that the node uses, without caches." },
+        { "skep_node_memory_available_bytes", "Memory that the node can still give to programs." },
+        { "skep_node_reboot_needed_timestamp_seconds",
+          "Time since which an update waits for a reboot of the node, or 0." },
+    };
+    char name[LABEL_BYTES];
+
+    for (size_t f = 0; f < ARRAY_LEN(families); f++) {
+        exposition_family(x, families[f][0], families[f][1]);
+        for (size_t i = 0; i < MIN(health->n_nodes, (size_t)HOST_ROWS); i++) {
+            const Skep__Node *n = store_node(s, health->nodes[i]->node_id);
+            const Skep__HostUsage *u = health->nodes[i]->usage;
+
+            /* Older agents report none of this. */
+            if (n == NULL || n->description == NULL || u == NULL || level_of_node(n) < LEVEL_8)
+                continue;
+            const double values[] = { (double)u->memory_bytes, (double)u->memory_available_bytes,
+                                      (double)n->description->reboot_needed_since / 1e9 };
+
+            copy_label(object_name(&n->base), name);
+            exposition_sample(x, values[f], "node", name, "node_id", n->id, NULL);
+        }
+    }
+    put_disks(x, s, health);
+}
+
 void object_metrics_write(struct exposition *x, const struct store *s, struct dispatcher *d,
                           const struct object_metrics_limits *limits, int64_t now_ns)
 {
@@ -294,9 +360,9 @@ void object_metrics_write_problems(struct exposition *x, const Skep__ProblemList
 
     exposition_family(
         x, "skep_problem",
-        "1 for each open problem that ctl status lists. Only the leader reports this.");
-    for (size_t i = 0; i < list->n_open; i++) {
-        const Skep__Problem *p = list->open[i];
+        "1 for each open problem and notice that ctl status lists. Only the leader reports this.");
+    for (size_t i = 0; i < list->n_open + list->n_upcoming; i++) {
+        const Skep__Problem *p = problems_at(list, i);
 
         copy_label(p->name, name);
         exposition_sample(x, 1, "code", p->code, "severity", severities[p->severity], "kind",

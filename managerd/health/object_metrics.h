@@ -16,6 +16,9 @@ struct object_metrics_limits {
 
 void object_metrics_write(struct exposition *x, const struct store *s, struct dispatcher *d,
                           const struct object_metrics_limits *limits, int64_t now_ns);
+/* Writes what heartbeats say of memory and disks. */
+void object_metrics_write_hosts(struct exposition *x, const struct store *s,
+                                const Skep__ClusterHealthResponse *health);
 void object_metrics_write_problems(struct exposition *x, const Skep__ProblemListResponse *list);
 
 #endif

@@ -124,6 +124,10 @@ check "w1's agent starts" daemons start w1
 silent SkepCertificateNotRenewed
 check "the root CA is rotated" lab exec m1 timeout 180 ctl swarm ca --rotate --quiet
 silent SkepRootCAExpiring
+check "an update of w1 waits for a reboot" lab exec w1 touch /run/reboot-required
+fires SkepNeedsAttentionSoon w1
+check "it no longer does" lab exec w1 rm /run/reboot-required
+silent SkepNeedsAttentionSoon
 
 check "a service that asks to be scraped" service app --replicas 2 "${on_m1[@]}" --network monitoring -p 8081:8000 -p 8082:8000 \
     --label prometheus.io/port=8000 --label prometheus.io/path=/m.txt busybox:latest \

@@ -300,3 +300,16 @@ def misses_checkout(result, at_terminal):
         return f'"{result}" does not ask about an older checkout'
     if not at_terminal and not re.search('Warning: .*this checkout lacks', result.err):
         return f'"{result}" does not warn of an older checkout'
+
+
+def notice_of_disk(status: dict, host: str) -> str:
+    """The host's other disks belong to the machine, which other work fills."""
+    return ' '.join(notice['Explanation'] for notice in status['Upcoming']
+                    if (notice['Code'], notice['Name']) == ('node-disk-filling', host)
+                    and '/volumes ' in notice['Explanation'])
+
+
+def late_forecast(notice: str, volume: str, free_mb: int) -> str:
+    if not notice or free_mb < 40:
+        return f'the disk has only {free_mb} MB left, and "status" has not named {volume} in time: {notice}'
+    return '' if f'volume {volume}.' in notice else f'{volume} grows, but "status" says: {notice}'

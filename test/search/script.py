@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 LENGTH = 25
 TRAITS = ('protected', 'terminal', 'unshared', 'released')  # the last is never drawn
-NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data'}  # the latest release lacks their commands
+NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data', 'fill'}  # the latest release lacks their commands
 ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
@@ -13,7 +13,7 @@ ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
     r'return-with-data|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
-    r'pause|rollback|prune|drill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
+    r'pause|rollback|prune|drill|fill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
 
 
@@ -125,6 +125,7 @@ class Drawing:
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'),
                 (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'drill'), (3, 'fetch'),
+                (2, 'fill'),
                 (4 * ('migrations' in self.app), 'return-with-data'),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 

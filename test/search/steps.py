@@ -6,7 +6,7 @@ import shutil
 import time
 
 import judge
-from hosts import Stuck
+from hosts import HERE, Stuck
 from project import GOOD
 from visitors import SITE, TEAM
 
@@ -419,6 +419,40 @@ class Steps:
     def do_move(self):
         self.scene.is_safe = self.lets_wait(self.deployed)
         self.must('volume', 'move', f'{self.name}_{self.deployed.volume}', self.host('other'))
+
+    def do_fill(self) -> None:
+        """The disk with the database's volume gets bursts, and then fills steadily. An hour takes a second."""
+        def disk(*words: str) -> str:
+            return self.lab('exec', host, HERE / 'fill.sh', *words)
+
+        def restart(*words: str) -> None:
+            self.close()
+            self.wait(60, lambda: not disk('users'))
+            self.lab('stop', host, 'agentd')
+            disk(*words)
+            self.lab('start', host, 'agentd')
+            self.lab('settle')
+            self.reopen()
+
+        def notice() -> str:
+            return judge.notice_of_disk(self.laptop.ask('status')[0], host)
+
+        if self.lab.has_mirror:  # Its volumes are not on the host's disk.
+            return
+        volume = f'{self.name}_{self.deployed.volume}'
+        host = next(row['Node'] for row in self.laptop.ask('volume', 'ls') if row['Name'] == volume)
+        restart('begin')
+        disk('burst', volume)
+        self.fail('forecast', (text := self.wait(45, notice)) and f'a burst has raised a notice: {text}')
+        disk('grow', volume)
+        self.wait(150, lambda: volume in notice() or int(disk('free')) < 40)
+        text, free = notice(), int(disk('free'))
+        self.log(f'With {free} MB free, the notice is: {text}')
+        self.fail('forecast', judge.late_forecast(text, volume, free))
+        self.check_rest()
+        disk('delete', volume)
+        self.fail('forecast', not self.wait(30, lambda: not notice()) and 'the notice stays after space was freed')
+        restart('end')
 
     def do_traffic(self, traffic):
         self.visitors.traffic = traffic

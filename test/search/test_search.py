@@ -36,6 +36,14 @@ class Rules(unittest.TestCase):
         self.assertEqual(judge.lost_entries({'a', 'b'}, listing, ['rows', 'uploads']), {'uploads': {'b'}})
         self.assertEqual(judge.lost_entries({'a'}, listing, ['rows', 'uploads']), {})
 
+    def test_forecast(self) -> None:
+        text = 'The disk of /var/lib/docker/volumes will be full in about 3 days, mostly from volume shop_data.'
+        status = {'Upcoming': [{'Code': 'node-disk-filling', 'Name': 'm2', 'Explanation': text}]}
+        self.assertEqual([judge.notice_of_disk(status, host) for host in ('m1', 'm2')], ['', text])
+        self.assertFalse(judge.late_forecast(text, 'shop_data', 200))
+        for wrong in (('', 'shop_data', 200), (text, 'shop_data', 20), (text, 'shop', 200)):
+            self.assertTrue(judge.late_forecast(*wrong))
+
     def test_older_checkout(self):
         line = 'shop is protected: this checkout lacks commit 1a2b3c4d, on which revision 2 is based\n'
         asked, warned = printed((0, line), status=1), printed((0, 'Warning: ' + line), err='Warning: ' + line)

@@ -18,7 +18,7 @@ const [snapshot, change, name, params, selectors, done] = arguments;
 const modules = ['/state.js', '/health.js', '/problems.js', `/views/${name}.js`].map(path => import(path));
 Promise.all(modules).then(([{applySnapshot, applyChange}, {setHealth}, {report}, {mount}]) => {
   setHealth(snapshot.health ?? {});
-  Object.assign(report, {Healthy: true, Frozen: false, Problems: [], at: Date.now()}, snapshot.report);
+  Object.assign(report, {Healthy: true, Frozen: false, Problems: [], Upcoming: [], at: Date.now()}, snapshot.report);
   const root = document.createElement('div');
   applySnapshot(snapshot);
   const view = mount(root, params);
@@ -78,6 +78,10 @@ def check_problems(browser: Browser) -> None:
         state["report"] = report
         expect(draw(browser, "overview", state, [".verdict h2"]), [[title]])
     expect(draw(browser, "services", state, [".service .badge.warn"]), [["Has a problem"]])
+    state["report"] = dict(Upcoming=[problem(Severity="notice", Kind="node", ID="a", Name="a", Summary="waits")])
+    for view in ("overview", "host"):
+        (title,), (since,) = draw(browser, view, state, [".notice .problem > :first-child", ".notice time"])
+        assert title == "Host a waits" and since.endswith(" ago"), (title, since)
 
 
 def check_incident(browser: Browser) -> None:

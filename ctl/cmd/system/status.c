@@ -61,18 +61,19 @@ static void print_rest(FILE *out, size_t count, size_t shown)
         (void)fprintf(out, "  and %zu more; see 'ctl status --format json'\n", count - shown);
 }
 
-static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
+static void print_problems(struct ctl *c, Skep__Problem *const *problems, size_t count,
+                           size_t omitted, int64_t now_ns)
 {
     const bool in_full = flags_bool(c->flags, "details");
-    const size_t shown = in_full ? list->n_open : MIN(list->n_open, (size_t)OPEN_SHOWN_MAX);
+    const size_t shown = in_full ? count : MIN(count, (size_t)OPEN_SHOWN_MAX);
     char ago[TEXT_SHORT_MAX];
 
     for (size_t i = 0; i < shown; i++) {
-        const Skep__Problem *p = list->open[i];
+        const Skep__Problem *p = problems[i];
 
-        (void)fprintf(c->out, "%s  %-9s %s (began %s)\n", i == 0 ? "\n" : "",
-                      problem_severity_name(p), problem_headline(&c->arena, p),
-                      text_format_ago(ago, MAX(list->now - p->started_at, 0)));
+        (void)fprintf(c->out, "  %-9s %s (began %s)\n", problem_severity_name(p),
+                      problem_headline(&c->arena, p),
+                      text_format_ago(ago, MAX(now_ns - p->started_at, 0)));
         if (!in_full && i >= EXPLAINED_MAX)
             continue;
         (void)fprintf(c->out, "%12s%s\n", "", problem_explanation(&c->arena, p, in_full));
@@ -80,7 +81,7 @@ static void print_open(struct ctl *c, const Skep__ProblemListResponse *list)
             (void)fprintf(c->out, "%12s" PROBLEM_NEXT "%s\n", "",
                           problem_safe(&c->arena, p->command));
     }
-    print_rest(c->out, list->n_open + list->open_omitted, shown);
+    print_rest(c->out, count + omitted, shown);
     if (!in_full && (shown > EXPLAINED_MAX || (shown > 0 && c->out_terminal != NULL)))
         (void)fprintf(c->out, "  for details, see 'ctl status --details'\n");
 }
@@ -109,7 +110,12 @@ static void print_status(struct ctl *c, const Skep__ProblemListResponse *list, b
     if (c->out_terminal != NULL && lacks_verdicts(c)) /* scripts get the released lines */
         (void)fprintf(c->out,
                       "Hosts that half work go unnoticed below feature level 7; see 'ctl info'.\n");
-    print_open(c, list);
+    if (list->n_open > 0)
+        (void)fprintf(c->out, "\n");
+    print_problems(c, list->open, list->n_open, list->open_omitted, list->now);
+    if (list->n_upcoming > 0)
+        (void)fprintf(c->out, "\nNeeds attention soon:\n");
+    print_problems(c, list->upcoming, list->n_upcoming, 0, list->now);
     if (list->n_unchecked > 0)
         (void)fprintf(c->out, "\nNot checked:\n");
     for (size_t i = 0; i < list->n_unchecked && i < UNCHECKED_MAX; i++)
@@ -189,7 +195,8 @@ const struct cmd command_status = {
                "ended in the last hour. With a time, it tells what happened then instead of the latter, "
                "up to 30 days back. The exit status is 0 "
                "if the cluster is healthy, 2 if something has failed, 3 if something only waits or was not checked, "
-               "and 1 if the command itself failed.",
+               "and 1 if the command itself failed. What needs attention soon, such as a disk that fills or a "
+               "pending reboot, does not change it.",
     .examples = EXAMPLE("See what is wrong now", "ctl status")
                 EXAMPLE("See what happened during the night", "ctl status --since 12h"),
     OPTIONS(BOOL("details", 0, "Show all that is known of every open problem"),

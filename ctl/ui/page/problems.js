@@ -3,7 +3,7 @@
 import { errorText, getJson } from './api.js';
 import { h } from './dom.js';
 import { capitalize } from './format.js';
-import { href, notice } from './widgets.js';
+import { href, notice, timeAgo } from './widgets.js';
 
 /** @typedef {{Code: string, Severity: 'notice' | 'warning' | 'critical', Kind: string, ID: string, Name: string,
  *   Summary: string, Explanation: string, Command: string, Detail: string, StartedAt: string}} Problem */
@@ -11,16 +11,16 @@ import { href, notice } from './widgets.js';
 export const TONES = /** @type {const} */ ({ notice: 'busy', warning: 'warn', critical: 'bad' });
 const STALE_MS = 20000;
 
-/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number,
+/** @type {{Healthy: boolean, Frozen: boolean, Problems: Problem[], Upcoming: Problem[], Omitted: number, Unchecked: string[], NoBackups: boolean, Role: string, at: number,
  *   PausedRoutes: {Name: string, Allow: string[]}[],
  *   FloatingAddresses: {Address: string, Node: string, State: 'held' | 'moving' | 'unheld'}[]}} */
-export const report = { Healthy: false, Frozen: false, Problems: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0, PausedRoutes: [], FloatingAddresses: [] };
+export const report = { Healthy: false, Frozen: false, Problems: [], Upcoming: [], Omitted: 0, Unchecked: [], NoBackups: false, Role: '', at: 0, PausedRoutes: [], FloatingAddresses: [] };
 
 export async function loadProblems() {
   try {
     Object.assign(report, { FloatingAddresses: [] }, await getJson('/api/problems', AbortSignal.timeout(STALE_MS)), { at: Date.now() });
   } catch (error) {
-    Object.assign(report, { at: 0, PausedRoutes: [], FloatingAddresses: [], Unchecked: [errorText(error)] });
+    Object.assign(report, { at: 0, Upcoming: [], PausedRoutes: [], FloatingAddresses: [], Unchecked: [errorText(error)] });
   }
 }
 
@@ -60,6 +60,12 @@ export function problemLines(problem, heading = 'p') {
 /** @param {Problem} problem */
 export function problemNotice(problem) {
   return notice(TONES[problem.Severity], problemLines(problem));
+}
+
+/** What needs attention soon, and since when. @param {string} [id] of one subject */
+export function upcomingNotices(id) {
+  return report.Upcoming.filter(({ ID }) => !id || ID === id)
+    .map((problem) => notice('busy', problemLines(problem), h('p', { class: 'muted small' }, 'This began ', timeAgo(problem.StartedAt), '.')));
 }
 
 /** Capitalizes a daemon's message, unless it begins with a path or the like. @param {string} reason */

@@ -325,10 +325,12 @@ static void limit_problems(const struct access_call *call, void *answer)
     Skep__ProblemListResponse *list = answer;
 
     KEEP(list, open, shows_problem(call, item));
+    KEEP(list, upcoming, shows_problem(call, item));
     KEEP(list, recent, shows_problem(call, item));
     KEEP(list, route_pauses, access_has_stack(call->who, item->stack));
     KEEP(list, suspects, shows_id(call, KIND(SERVICE), item->service_id));
     limit_advice(call, list->open, list->n_open);
+    limit_advice(call, list->upcoming, list->n_upcoming);
     limit_advice(call, list->recent, list->n_recent);
     list->services = 0;
     for (const ProtobufCMessage *o = store_first(call->store, KIND(SERVICE)); o != NULL;

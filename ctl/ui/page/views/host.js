@@ -3,7 +3,7 @@
 import { nodeActions } from '../actions.js';
 import { h, patch } from '../dom.js';
 import { bytes, capitalize, clock, compareNames, number, plural } from '../format.js';
-import { absent, problemNotice, problemsOf, sentence } from '../problems.js';
+import { absent, problemNotice, problemsOf, sentence, upcomingNotices } from '../problems.js';
 import { state, tasksOfNode } from '../state.js';
 import { isServing, nodeName, nodeStatus, taskReason } from '../status.js';
 import { badge, card, empty, facts, href, listControls, matches, notice, pageHead, table, tag, timeAgo } from '../widgets.js';
@@ -116,7 +116,7 @@ export function mount(root, { id }) {
       pageHead(nodeName(id), { crumbs: CRUMBS, badges: [roleTag(node), badge(tone, text)], actions: nodeActions(node) }),
       node.unfitFor && !problemsOf(node).some(({ Code }) => Code === 'node-unfit')
         ? notice('bad', h('strong', null, `This host is unfit for ${node.unfitFor}.`), ' ', sentence(node.unfitReason ?? '')) : null,
-      problemsOf(node).map(problemNotice),
+      problemsOf(node).map(problemNotice), upcomingNotices(node.id),
       hostStats(node),
       tasksCard(),
       h('div', { key: 'details', class: 'columns' }, detailsCard(node), h('div', { class: 'column host-side' }, labelsCard(node), volumesCard(node))));

@@ -3,7 +3,7 @@
 import { h, patch } from '../dom.js';
 import { compareNames, number, plural } from '../format.js';
 import { health } from '../health.js';
-import { TONES, absent, isStale, problemLines, problemNotice, report } from '../problems.js';
+import { TONES, absent, isStale, problemLines, problemNotice, report, upcomingNotices } from '../problems.js';
 import { state } from '../state.js';
 import {
   SEVERITY, isProblem, isRolling, isServing, movePhase, nodeName, nodeStatus, serviceStatus, taskName, taskStatus, tasksToDrain,
@@ -82,8 +82,8 @@ function healthCard(busy, limit, onMore) {
   return h('section', { class: 'card health' },
     h('div', { class: `verdict ${tone}` }, h('span', { class: 'verdict-mark' }, icon(tone)),
       h('div', { role: 'status' }, worst ? problemLines(worst, 'h2') : [h('h2', null, title), h('div', { class: 'muted' }, notes)])),
-    report.Problems.slice(worst ? 1 : 0, limit).map(problemNotice), showMore(limit, report.Problems.length, onMore),
-    activityList(), worst && h('div', { class: 'notes muted small' }, notes));
+    report.Problems.slice(worst ? 1 : 0, limit).map(problemNotice), upcomingNotices().slice(0, limit),
+    showMore(limit, Math.max(report.Problems.length, report.Upcoming.length), onMore), activityList(), worst && h('div', { class: 'notes muted small' }, notes));
 }
 
 /** @param {number} part @param {number} whole */

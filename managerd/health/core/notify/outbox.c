@@ -10,6 +10,7 @@
 #include "common/model/level.h"
 #include "common/text.h"
 #include "common/utf8.h"
+#include "managerd/health/core/problems/problems.h"
 #include "managerd/model/receivers.h"
 
 enum {
@@ -251,9 +252,9 @@ void outbox_observe(struct outbox *o, const struct observation *seen)
         return;
     for (size_t i = 0; i < o->count; i++)
         o->entries[i].present = false;
-    for (size_t i = 0; i < seen->list->n_open; i++) {
-        if (strcmp(seen->list->open[i]->id, o->receiver_id.s) != 0) /* not its own outage */
-            note_present(o, seen->list->open[i], step_ms);
+    for (size_t i = 0; i < seen->list->n_open + seen->list->n_upcoming; i++) {
+        if (strcmp(problems_at(seen->list, i)->id, o->receiver_id.s) != 0) /* not its own outage */
+            note_present(o, problems_at(seen->list, i), step_ms);
     }
     for (size_t i = o->count; i-- > 0;) {
         struct outbox_entry *e = &o->entries[i];

@@ -94,9 +94,15 @@
     X(VOLUME_BACKUP_OLD, "volume-backup-old", "volume", WARNING)                                   \
     X(CLUSTER_BACKUP_OLD, "cluster-backup-old", "cluster", WARNING)                                \
     X(RECEIVER_FAILING, "receiver-failing", "receiver", WARNING)                                   \
-    X(USER_EXPIRING, "user-expiring", "user", WARNING)
+    X(USER_EXPIRING, "user-expiring", "user", WARNING)                                             \
+    X(NODE_DISK_FILLING, "node-disk-filling", "node", NOTICE)                                      \
+    X(MIRROR_FULL_SOON, "mirror-full-soon", "mirror", NOTICE)                                      \
+    X(NODE_MEMORY_SHORT, "node-memory-short", "node", NOTICE)                                      \
+    X(NODE_REBOOT_PENDING, "node-reboot-pending", "node", NOTICE)
 
 #define PROBLEM_CONSTANT(constant, name, kind, severity) PROBLEM_##constant,
 enum problem_code { PROBLEM_CODES(PROBLEM_CONSTANT) PROBLEM_CODE_COUNT };
+/* This code and the later ones are listed as upcoming, where they change no exit status. */
+#define PROBLEM_FIRST_UPCOMING PROBLEM_NODE_DISK_FILLING
 
 #endif

@@ -13,12 +13,6 @@
 #define CREATION_NS (2 * MINUTE_NS)
 enum { FREE_WARNING_PERCENT = 10, FREE_CRITICAL_PERCENT = 2 };
 
-static const char *bytes_text(const struct scan *s, uint64_t bytes)
-{
-    return text_format_bytes(arena_alloc(s->arena, TEXT_SHORT_MAX),
-                             (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
-}
-
 /* Returns the volume that commands on the mirror name, or NULL. One that tasks use is best. */
 static const Skep__Volume *volume_of(const struct scan *s, const Skep__Mirror *m)
 {
@@ -207,7 +201,7 @@ static void find_in_copies(struct scan *s, const Skep__Mirror *m)
         scan_report(s, PROBLEM_MIRROR_SYNCING, "has only one complete copy",
                     "%s%s. Switch off neither host until that has ended", cause,
                     m->unsynced_bytes > 0 ? arena_printf(s->arena, ", with %s left to copy",
-                                                         bytes_text(s, m->unsynced_bytes))
+                                                         scan_bytes(s, m->unsynced_bytes))
                                           : "");
         break;
     case MIRROR_ONE_COPY:
@@ -251,6 +245,12 @@ static bool is_below(uint64_t used, uint64_t left, unsigned percent)
     return left < (used / 100 + left / 100) * percent;
 }
 
+const char *mirror_room_advice(const Skep__Mirror *m)
+{
+    return m->stack[0] != '\0' ? "Delete data, or raise the size under x-skep in its file"
+                               : "Delete data, or raise the size in its service's --volume-mirror";
+}
+
 static void find_in_size(struct scan *s, const Skep__Mirror *m)
 {
     bool lacks_bytes = is_below(m->used_bytes, m->free_bytes, FREE_WARNING_PERCENT);
@@ -258,19 +258,18 @@ static void find_in_size(struct scan *s, const Skep__Mirror *m)
 
     if (m->formatted && m->spec->size_bytes > m->size_bytes)
         scan_report(s, PROBLEM_MIRROR_NOT_GROWN, "has not grown", "It has %s instead of %s%s%s",
-                    bytes_text(s, m->size_bytes), bytes_text(s, m->spec->size_bytes),
+                    scan_bytes(s, m->size_bytes), scan_bytes(s, m->spec->size_bytes),
                     m->error[0] != '\0' ? ": " : "", m->error);
     if (!lacks_bytes && !lacks_inodes)
         return;
     Skep__Problem *p = scan_report(
         s, PROBLEM_MIRROR_FILLING,
         m->free_bytes == 0 || (lacks_inodes && m->free_inodes == 0) ? "is full" : "is nearly full",
-        "It has %s free of %s%s. Delete data, or raise the size %s", bytes_text(s, m->free_bytes),
-        bytes_text(s, m->size_bytes),
+        "It has %s free of %s%s. %s", scan_bytes(s, m->free_bytes), scan_bytes(s, m->size_bytes),
         lacks_inodes
             ? arena_printf(s->arena, ", and inodes for only %" PRIu64 " more files", m->free_inodes)
             : "",
-        m->stack[0] != '\0' ? "under x-skep in its file" : "in its service's --volume-mirror");
+        mirror_room_advice(m));
 
     scan_refer(s, p, "ctl volume ls --deleted");
     if (is_below(m->used_bytes, m->free_bytes, FREE_CRITICAL_PERCENT) ||

@@ -39,6 +39,8 @@ static const struct source {
     { SKEP__KIND__KIND_RECEIVER, find_in_receiver },
     { SKEP__KIND__KIND_CLUSTER, find_in_backups },
     { SKEP__KIND__KIND_BACKUP_RUN, find_in_restore },
+    { SKEP__KIND__KIND_CLUSTER, find_in_outlooks },
+    { SKEP__KIND__KIND_NODE, find_in_updates },
 };
 
 void problems_deinit(struct problems *p)
@@ -79,11 +81,11 @@ static void find_without_leader(struct scan *s)
 /* Gives the problems that go on their start. The timeline lacks those that are ordinary waits. */
 static void carry_over(struct scan *s, const Skep__ProblemListResponse *before)
 {
-    for (size_t i = 0; i < before->n_open; i++) {
-        Skep__Problem *found = scan_find(s, before->open[i]);
+    for (size_t i = 0; i < before->n_open + before->n_upcoming; i++) {
+        Skep__Problem *found = scan_find(s, problems_at(before, i));
 
         if (found != NULL && found->ended_at == 0)
-            found->started_at = before->open[i]->started_at;
+            found->started_at = problems_at(before, i)->started_at;
     }
 }
 
@@ -131,23 +133,30 @@ static void make_list(struct scan *s, const Skep__ProblemListResponse *before)
             past_record(s, p);
     }
     qsort(list->open, list->n_open, sizeof(Skep__Problem *), compare_open);
+    for (; list->n_open > 0 && scan_code_of(list->open[list->n_open - 1]) >= PROBLEM_FIRST_UPCOMING;
+         list->n_open--)
+        list->n_upcoming = MIN(list->n_upcoming + 1, (size_t)PROBLEMS_UPCOMING_MAX);
+    list->upcoming = list->open + list->n_open;
     if (list->n_open > PROBLEMS_OPEN_MAX)
         list->open_omitted = (uint32_t)(list->n_open - PROBLEMS_OPEN_MAX);
     list->n_open -= list->open_omitted;
-    for (size_t i = 0; i < list->n_open; i++) {
-        const Skep__TimelineEntry *e = past_latest(s, list->open[i]);
+    for (size_t i = 0; i < list->n_open + list->n_upcoming; i++) {
+        Skep__Problem *p = problems_at(list, i);
+        const Skep__TimelineEntry *e = past_latest(s, p);
 
         if (e != NULL && e->what->ended_at == 0 &&
-            (list->open[i]->started_at <= 0 || list->open[i]->started_at > e->latest_at))
-            list->open[i]->started_at = e->latest_at;
+            (p->started_at <= 0 || p->started_at > e->latest_at))
+            p->started_at = e->latest_at;
     }
     if (before != NULL)
         carry_over(s, before);
-    for (Skep__Problem **p = list->open; p < list->open + list->n_open; p++) {
-        if ((*p)->started_at <= 0 || (*p)->started_at > s->now_ns)
-            (*p)->started_at = s->now_ns;
+    for (size_t i = 0; i < list->n_open + list->n_upcoming; i++) {
+        Skep__Problem *p = problems_at(list, i);
+
+        if (p->started_at <= 0 || p->started_at > s->now_ns)
+            p->started_at = s->now_ns;
         if (s->facts->timeline != NULL)
-            past_record(s, *p);
+            past_record(s, p);
     }
     if (s->facts->timeline == NULL)
         return;

@@ -11,6 +11,7 @@
 #include "proto/problems.pb-c.h"
 
 enum { PROBLEMS_OPEN_MAX = 500, PROBLEMS_RECENT_MAX = 100, PROBLEM_TEXT_BYTES_MAX = 1000 };
+enum { PROBLEMS_UPCOMING_MAX = 100 };
 
 struct core_env;
 struct traffic;
@@ -48,6 +49,12 @@ struct problems {                    /* zero-initialise */
     size_t tasks_judged;             /* by the last check */
     struct map settled; /* the ids of services that were well, and have not changed since */
 };
+
+/* Counts through the open problems, and then through the upcoming ones. */
+static inline Skep__Problem *problems_at(const Skep__ProblemListResponse *list, size_t i)
+{
+    return i < list->n_open ? list->open[i] : list->upcoming[i - list->n_open];
+}
 
 /* Leaves p as new. */
 void problems_deinit(struct problems *p);

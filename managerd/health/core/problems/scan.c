@@ -129,6 +129,12 @@ const char *scan_node_name(const struct scan *s, const char *node_id)
     return node != NULL && object_name(&node->base)[0] != '\0' ? object_name(&node->base) : node_id;
 }
 
+const char *scan_bytes(const struct scan *s, uint64_t bytes)
+{
+    return text_format_bytes(arena_alloc(s->arena, TEXT_SHORT_MAX),
+                             (int64_t)MIN(bytes, (uint64_t)INT64_MAX));
+}
+
 const char *scan_when(const struct scan *s, int64_t at_ns)
 {
     char text[TEXT_SHORT_MAX];

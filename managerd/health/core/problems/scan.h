@@ -90,6 +90,7 @@ struct core_env scan_env(const struct scan *s);
 const char *scan_node_name(const struct scan *s, const char *node_id);
 /* Returns the word for the node in a command: its name, unless that would not find it. */
 const char *scan_node_word(const struct scan *s, const ProtobufCMessage *node);
+const char *scan_bytes(const struct scan *s, uint64_t bytes);
 /* Returns "2 hours ago" or "in 2 hours". */
 const char *scan_when(const struct scan *s, int64_t at_ns);
 
@@ -108,6 +109,7 @@ source_fn find_in_dns;                                                          
 source_fn find_in_requests;                                                        /* requests.c */
 source_fn find_in_backups;                                                         /* backups.c */
 source_fn find_in_restore;                                                         /* restores.c */
+source_fn find_in_outlooks, find_in_updates;                                       /* upcoming.c */
 
 /* past.c */
 const Skep__TimelineEntry *past_latest(const struct scan *s, const Skep__Problem *p);
@@ -134,6 +136,9 @@ bool host_is_unheard(const struct scan *s, const char *node_id);
 void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v);
 /* Returns NULL if the leader has none from this node. */
 const Skep__NodeHealth *facts_heartbeat(const struct problem_facts *f, const char *node_id);
+/* Tells whether a mirror, or a connected node, has no forecast yet. */
+bool forecast_is_unknown(const struct problem_facts *f, const char *id);
+const char *mirror_room_advice(const Skep__Mirror *m);
 /* Tells whether find_in_backups() would leave this problem out, although it may go on. */
 bool backups_hide_problem(const struct store *s, enum problem_code code, const char *id);
 

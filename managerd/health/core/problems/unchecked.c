@@ -89,6 +89,9 @@ bool problem_is_unchecked(const struct problem_facts *facts, const Skep__Problem
         return manager_is_silent(facts, p->id);
     if (code == PROBLEM_MANAGER_UNPREPARED || code == PROBLEM_NODE_UNPREPARED)
         return lacks_are_unknown(facts, code, p->id);
+    if ((code == PROBLEM_NODE_DISK_FILLING || code == PROBLEM_MIRROR_FULL_SOON) &&
+        forecast_is_unknown(facts, p->id))
+        return true;
     if (code == PROBLEM_PORT_CLOSED || code == PROBLEM_TASK_FROZEN)
         return has_unchecked_task(facts, p->id);
     if (code == PROBLEM_PATH_FAILING || code == PROBLEM_PROXY_FAILED)

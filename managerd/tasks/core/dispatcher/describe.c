@@ -138,6 +138,7 @@ static Skep__NodeDescription *described(const Skep__NodeDescription *old,
         d->disk_full = old->disk_full;
     d->disk_unknown = false;
     d->no_proxy = utf8_clean_head(a, new->no_proxy, TEXT_BYTES_MAX);
+    d->reboot_reason = utf8_clean_head(a, new->reboot_reason, TEXT_BYTES_MAX);
     if (old == NULL || strcmp(old->hostname, new->hostname) != 0) {
         d->hostname = arena_alloc(a, HOST_NAME_CHARS + 1);
         host_name_clean(new->hostname, d->hostname);

@@ -63,6 +63,21 @@ static void take_checks(struct arena *a, Skep__NodeHealth *kept, const Skep__Nod
     }
 }
 
+static void take_forecasts(struct arena *a, Skep__NodeHealth *kept, const Skep__NodeHealth *sent)
+{
+    enum { FORECASTS_MAX = 64, NAME_BYTES_MAX = 255 };
+
+    for (size_t i = 0; i < MIN(sent->n_forecasts, (size_t)FORECASTS_MAX); i++) {
+        Skep__DiskForecast *f = known_part(a, &sent->forecasts[i]->base);
+
+        f->folder = utf8_clean_head(a, f->folder, NAME_BYTES_MAX);
+        f->volume = utf8_clean_head(a, f->volume, NAME_BYTES_MAX);
+        f->full_in_s = MIN(f->full_in_s, (uint64_t)INT32_MAX);
+        if (strlen(f->mirror_id) <= ID_CHARS)
+            LIST_ADD(a, kept->n_forecasts, kept->forecasts, f);
+    }
+}
+
 enum { UNGUARDED_MAX = 256, PROXY_VERSION_BYTES_MAX = 48 };
 
 static Skep__ProxyHealth *take_proxy(struct arena *a, const Skep__ProxyHealth *sent)
@@ -214,6 +229,7 @@ void health_take(struct dispatcher *d, const struct store *store, struct session
     }
     take_findings(&a, &kept, sent);
     take_checks(&a, &kept, sent);
+    take_forecasts(&a, &kept, sent);
     take_kills(&a, store, s->node_id, &kept, sent);
     kept.unbounded_logs = MIN(sent->unbounded_logs, (uint32_t)NODE_TASKS_MAX);
     for (size_t i = 0; i < MIN(sent->n_services, (size_t)SERVICES_MAX); i++) {

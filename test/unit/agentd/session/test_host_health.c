@@ -1,4 +1,5 @@
 /* Tests how an agent measures its host, and what the leader keeps of that. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -48,6 +49,42 @@ TEST_LOOP(usage_is_the_difference_of_two_samples, 0, ARRAY_LEN(second_samples))
 
     ck_assert_int_eq(usage != NULL ? (int)usage->cpu_ppm : -1, second_samples[_i].cpu_ppm);
     ck_assert(usage == NULL || usage->memory_bytes == UINT64_C(400) * 1024);
+    tmpdir_remove(proc);
+}
+
+/* Returns whether memory is short after so many minutes with so many of 4000 MiB available. */
+static bool is_short_after(struct host_usage *u, const char *proc, unsigned minutes, unsigned mib)
+{
+    static uint64_t now_ms;
+    CLEANUP_FREE char *memory = xasprintf("MemTotal: 4096000 kB\nMemAvailable: %u kB\n", mib << 10);
+    const Skep__HostUsage *usage = NULL;
+
+    write_proc(proc, "meminfo", memory);
+    for (unsigned i = 0; i < minutes * 12; i++) {
+        CLEANUP_FREE char *stat = xasprintf("cpu  %" PRIu64 " 0 0 0 0 0 0 0\n", now_ms += 5000);
+
+        write_proc(proc, "stat", stat);
+        usage = host_usage_get(u, proc, now_ms);
+    }
+    ck_assert_ptr_nonnull(usage);
+    ck_assert_uint_eq(usage->memory_available_bytes, (uint64_t)mib << 20);
+    return usage->memory_short;
+}
+
+TEST(memory_is_short_only_after_longer_than_a_build)
+{
+    char *proc = tmpdir_new_in_memory();
+    struct host_usage u = {};
+
+    ck_assert(!is_short_after(&u, proc, 60, 450));
+    for (int build = 0; build < 3; build++) {
+        ck_assert(!is_short_after(&u, proc, 25, 20));
+        ck_assert(!is_short_after(&u, proc, 10, 2000));
+    }
+    ck_assert(is_short_after(&u, proc, 31, 350));
+    ck_assert(is_short_after(&u, proc, 2, 2000)); /* as after a kill, before it grows again */
+    ck_assert(is_short_after(&u, proc, 1, 350));
+    ck_assert(!is_short_after(&u, proc, 5, 2000));
     tmpdir_remove(proc);
 }
 

@@ -489,6 +489,19 @@ TEST(a_port_conflict_names_no_network_to_a_deployer)
     ck_assert_ptr_null(strstr(view->recent[0]->detail, "wiki"));
 }
 
+TEST(a_deployer_does_not_learn_what_grows_on_a_host)
+{
+    Skep__ProblemListResponse *problems = NEW(problem_list_response);
+    const struct access_call call = { .store = f.s, .who = &deployer, .arena = &f.arena };
+
+    APPEND(problems, upcoming, NEW(problem));
+    problems->upcoming[0]->kind = TEXT("node");
+    const Skep__ProblemListResponse *view =
+        (const void *)access_answer_view(&call, &problems->base);
+
+    ck_assert_uint_eq(view->n_upcoming, 0);
+}
+
 TEST_LOOP(a_deployer_gets_only_commands_that_it_may_run, 0, 4)
 {
     static const char *const commands[] = { "ctl why web", "ctl service rollback web",

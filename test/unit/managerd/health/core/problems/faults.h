@@ -40,6 +40,7 @@
 #define FOLDER                                                                                     \
     "spec.task.container.mounts[0].source=/srv/pg spec.task.container.mounts[0].target=/d"
 #define DISK "nodes[1].disk.size_bytes=1000 nodes[1].disk.free_bytes=149"
+#define FILLS "nodes[0].forecasts[0].filling=true nodes[0].forecasts[0]."
 #define RESTORE "type=RESTORE steps[0].service_ids[0]=s1 "
 #define RECOVERY                                                                                   \
     "type=RECOVERY error=oops ended_at=999h30m steps[0].action=FETCH steps[0].state=FAILED "       \
@@ -325,6 +326,15 @@ static const struct row {
     { "", .service = OWN, .own_left_ns = 15 * DAY_NS },
     { "own-certificate-expiring:web", .service = OWN, .own_left_ns = 13 * DAY_NS },
     { "own-certificate-expiring:web!", .service = OWN, .own_left_ns = -HOUR_NS },
+    { "; node-reboot-pending:m2", .node = "description.reboot_needed_since=900h" },
+    { "node-down:m2!", .node = DOWN "description.reboot_needed_since=900h" },
+    { "; node-memory-short:m1", .health = "nodes[0].usage.memory_short=true" },
+    { "; node-disk-filling:m1", .health = FILLS "folder=/var" },
+    { "", .health = "nodes[0].forecasts[0].bytes_per_day=1" },
+    { "; mirror-full-soon:web", .mirror = "", .health = FILLS "mirror_id=d" },
+    { "", .health = FILLS "mirror_id=removed" },
+    { "mirror-filling:web; mirror-full-soon:web", .mirror = "used_bytes=9100 free_bytes=900",
+      .health = FILLS "mirror_id=d" },
 };
 
 #endif

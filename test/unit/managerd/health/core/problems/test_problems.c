@@ -207,7 +207,12 @@ static void check_at(int64_t now_ns)
 static void expect(int minute, const char *open, const char *recent)
 {
     check_at(NOW_NS + minute * MINUTE_NS);
-    ck_assert_str_eq(text_of(p.list->open, p.list->n_open), open);
+    const char *listed = text_of(p.list->open, p.list->n_open);
+
+    if (p.list->n_upcoming > 0)
+        listed =
+            arena_printf(&f.arena, "%s; %s", listed, text_of(p.list->upcoming, p.list->n_upcoming));
+    ck_assert_str_eq(listed, open);
     ck_assert_str_eq(text_of(p.list->recent, p.list->n_recent), recent);
 }
 
