@@ -8,11 +8,16 @@
 #define SKEP_COMMON_IMAGE_DIGEST_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "common/model/image_name.h"
 
 /* Takes an engine's answer to an inspection, or an image's configuration file. */
 void image_digest(const json_t *image, char ret_hex[IMAGE_HEX_CHARS + 1]);
+/* Also accepts the digest of the image with a port "80" in place of "80/tcp", or the reverse. The
+ * classic store of Engine 29 shows the latter for both, and the configuration file stays as it is.
+ */
+bool image_has_digest(const json_t *image, const char *hex);
 /* Returns the array of the layers' digests in either form, lowest first, or NULL. */
 const json_t *image_layers(const json_t *image);
 /* Returns how many of the lowest layers two such arrays have in common. */

@@ -352,11 +352,10 @@ static void ask(void *ctx, uint64_t now_ms)
 static bool is_right(const struct fetch *f, const struct engine_response *r)
 {
     json_t *image = docker_json_parse(r->body, r->size, NULL);
-    char hex[IMAGE_HEX_CHARS + 1];
+    bool right = !f->of_cluster || image_has_digest(image, image_name_hex(f->reference));
 
-    image_digest(image, hex);
     json_decref(image);
-    return !f->of_cluster || strcmp(hex, image_name_hex(f->reference)) == 0;
+    return right;
 }
 
 static void on_inspected(void *ctx, const struct engine_response *r)

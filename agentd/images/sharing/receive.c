@@ -46,10 +46,8 @@ struct load {
 
 static int check_digest(const struct reception *r, const json_t *image, struct err *e)
 {
-    char hex[IMAGE_HEX_CHARS + 1];
-
-    image_digest(image, hex);
-    if (!image_name_is_cluster(r->reference) || strcmp(hex, image_name_hex(r->reference)) == 0)
+    if (!image_name_is_cluster(r->reference) ||
+        image_has_digest(image, image_name_hex(r->reference)))
         return 0;
     return err_set(e, ERR_CORRUPT, "its image does not match the digest");
 }

@@ -70,6 +70,43 @@ TEST_LOOP(the_digest_covers_the_content_and_never_changes, 0, ARRAY_LEN(images))
     json_decref(image);
 }
 
+static json_t *with_ports(const char *list)
+{
+    json_t *ports = json_object();
+
+    for (int size; *list != '\0'; list += size + (list[size] == ' ')) {
+        CLEANUP_FREE char *port = xasprintf("%.*s", size = (int)strcspn(list, " "), list);
+
+        (void)json_object_set_new(ports, port, json_object());
+    }
+    return json_pack("{s{so}}", "config", "ExposedPorts", ports);
+}
+
+static const struct {
+    const char *one, *other;
+    bool want_same;
+} spellings[] = {
+    { "8080", "8080/tcp", true },    { "53/udp 80 443/tcp", "53/udp 80/tcp 443/tcp", true },
+    { "80 80/tcp", "80/tcp", true }, { "1 2 3 4 5 6", "1/tcp 2/tcp 3/tcp 4/tcp 5/tcp 6/tcp", true },
+    { "8080", "8080/udp", false },   { "8080", "8081/tcp", false },
+    { "8080", "", false },
+};
+
+TEST_LOOP(a_port_may_lack_its_protocol, 0, ARRAY_LEN(spellings))
+{
+    json_t *one = with_ports(spellings[_i].one), *other = with_ports(spellings[_i].other);
+    char hex[IMAGE_HEX_CHARS + 1];
+
+    image_digest(one, hex);
+    if (_i == 0) /* sha256sum of {"ExposedPorts":{"8080":{}}} */
+        ck_assert_str_eq(hex, "7d3c78d8fe7f06a4dd4ed07e3052e06b29892c84170830282010e5e76ff341d4");
+    ck_assert_int_eq(image_has_digest(other, hex), spellings[_i].want_same);
+    image_digest(other, hex);
+    ck_assert_int_eq(image_has_digest(one, hex), spellings[_i].want_same);
+    json_decref(one);
+    json_decref(other);
+}
+
 static const struct {
     const char *answer, *want_id;
     int want_rc;
