@@ -9,9 +9,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/json_member.h"
 #include "common/log.h"
 #include "common/message.h"
 #include "proto/containerd.pb-c.h"
+
+#define GC_REF "containerd.io/gc.ref."
 
 enum { BUILDKIT_ID_CHARS = 25 };
 
@@ -81,7 +84,7 @@ static void list_snapshots(struct check *c)
 
 struct above {
     json_t *names;         /* gets the layer and all that is on top of it; may be NULL */
-    const char *container; /* the id of one that has the layer, or NULL */
+    const char *container; /* the name of a container's snapshot that has the layer, or NULL */
     bool flushed;
 };
 
@@ -90,17 +93,26 @@ static bool is_of_this_boot(const struct check *c, const Containerd__Snapshot *s
     return !is_before(s->created, c->started);
 }
 
+/* A container's snapshots begin with 64 hexadecimal digits, and this returns the rest, or NULL.
+ * Its mount of an image is named ID-IMAGE, or by a longer text in such digits, or by its hash. */
+static const char *after_id(const char *name)
+{
+    return strspn(name, "0123456789abcdef") >= IMAGE_HEX_CHARS ? name + IMAGE_HEX_CHARS : NULL;
+}
+
 /* The engine unmounts an overlay before it commits a container's snapshot ID-init, and that syncs
  * the whole file system. This has saved the layer unless the boot lies between the two. If the
  * container seems older than its layer, the clock went back, which may hide a boot. */
 static void look_above(const struct check *c, const Containerd__Snapshot *s,
                        const Containerd__Snapshot *layer, size_t depth, struct above *a)
 {
+    const char *rest = after_id(s->name);
+    bool is_init = rest != NULL && strcmp(rest, "-init") == 0;
+
     (void)json_object_set(a->names, s->name, json_true());
-    if (strlen(s->name) == IMAGE_HEX_CHARS)
+    if (rest != NULL && !is_init && strcmp(rest, "-init-key") != 0)
         a->container = s->name;
-    a->flushed |= fnmatch("*-init", s->name, 0) == 0 &&
-                  is_of_this_boot(c, s) == is_of_this_boot(c, layer) &&
+    a->flushed |= is_init && is_of_this_boot(c, s) == is_of_this_boot(c, layer) &&
                   !is_before(s->created, time_of(layer->created)) &&
                   strcmp(c->host->containerd.snapshotter, "overlayfs") == 0;
     for (size_t i = 0; i < c->all->n_items && depth < EXPORT_LAYERS_MAX; i++) {
@@ -117,6 +129,16 @@ static void hold(struct check *c, const Containerd__Snapshot *s, const char *rem
         arena_printf(&c->arena, "a power cut may have damaged an image's files, and %s", remedy);
 }
 
+static const char *remedy_for(struct check *c, const char *snapshot)
+{
+    const char *path = arena_printf(&c->arena, "/containers/%.64s/json", snapshot);
+
+    if (host_json(c->host, "GET", path, NULL, NULL) == 0)
+        return arena_printf(&c->arena, "a container has them; on that host, run docker rm -f %.12s",
+                            snapshot);
+    return "a container has them; on that host, remove the containers that run or mount the image";
+}
+
 static void judge_snapshot(struct check *c, const Containerd__Snapshot *s, const json_t *held)
 {
     bool is_layer = fnmatch("sha256:*", s->name, 0) == 0;
@@ -131,9 +153,7 @@ static void judge_snapshot(struct check *c, const Containerd__Snapshot *s, const
     if (a.flushed && !known)
         return;
     if (a.container != NULL)
-        hold(c, s,
-             arena_printf(&c->arena, "a container has them; on that host, run docker rm -f %.12s",
-                          a.container));
+        hold(c, s, remedy_for(c, a.container));
     else
         look_above(c, s, s, 0, &(struct above){ .names = c->doubtful });
 }
@@ -181,7 +201,7 @@ static void remove_snapshots(struct check *c, const Containerd__Blobs *blobs)
         const Containerd__Blob *b = blobs->items[i];
 
         for (size_t k = 0; k < b->n_labels; k++) {
-            if (fnmatch("containerd.io/gc.ref.snapshot.*", b->labels[k]->key, 0) != 0 ||
+            if (fnmatch(GC_REF "snapshot.*", b->labels[k]->key, 0) != 0 ||
                 !must_go(c, b->labels[k]->value))
                 continue;
             Containerd__Id *path =
@@ -211,6 +231,46 @@ static void judge_blob(struct check *c, const char *digest)
         (void)json_object_set_new(c->lost, digest, json_true());
 }
 
+static const char *label_of(const Containerd__Blob *b, const char *pattern)
+{
+    for (size_t i = 0; i < b->n_labels; i++) {
+        if (fnmatch(pattern, b->labels[i]->key, 0) == 0)
+            return b->labels[i]->value;
+    }
+    return "";
+}
+
+/* A pull leaves out the blob of a layer whose snapshot is there, so containerd may never have had
+ * what it needs to unpack the layer again. */
+static void judge_layers(struct check *c, const Containerd__Blobs *all)
+{
+    json_t *tops = json_object(), *parents = json_object();
+    const char *key =
+        arena_printf(&c->arena, GC_REF "snapshot.%s", c->host->containerd.snapshotter);
+
+    for (size_t i = 0; i < c->all->n_items; i++)
+        (void)json_object_set_new(parents, c->all->items[i]->name,
+                                  json_string(c->all->items[i]->parent));
+    for (size_t i = 0; i < all->n_items; i++)
+        (void)json_object_set_new(tops, all->items[i]->digest,
+                                  json_string(label_of(all->items[i], key)));
+    for (size_t i = 0; i < all->n_items; i++) {
+        const char *name = json_member_text(tops, label_of(all->items[i], GC_REF "content.config"));
+
+        for (int k = EXPORT_LAYERS_MAX; k >= 0 && must_go(c, name); k--) {
+            const char *layer =
+                label_of(all->items[i], arena_printf(&c->arena, GC_REF "content.l.%d", k));
+
+            if (layer[0] == '\0')
+                continue;
+            judge_blob(c, layer);
+            name = json_member_text(parents, name);
+        }
+    }
+    json_decref(tops);
+    json_decref(parents);
+}
+
 /* Adds the manifests and indexes above the lost blobs. The topmost one is an image's id. */
 static void spread_loss(struct check *c, const Containerd__Blobs *all)
 {
@@ -220,7 +280,7 @@ static void spread_loss(struct check *c, const Containerd__Blobs *all)
             const Containerd__Blob *b = all->items[i];
 
             for (size_t k = 0; k < b->n_labels && !json_object_get(c->lost, b->digest); k++) {
-                if (fnmatch("containerd.io/gc.ref.content.*", b->labels[k]->key, 0) == 0 &&
+                if (fnmatch(GC_REF "content.*", b->labels[k]->key, 0) == 0 &&
                     json_object_get(c->lost, b->labels[k]->value) != NULL)
                     (void)json_object_set_new(c->lost, b->digest, json_false());
             }
@@ -275,8 +335,10 @@ static void repair(struct check *c, const json_t *former)
         judge_snapshot(
             c, c->all->items[i],
             json_object_get(json_object_get(former, "snapshots"), c->all->items[i]->name));
-    if (c->after_boot || json_object_size(c->doubtful) > 0)
+    if (c->after_boot || json_object_size(c->doubtful) > 0) {
+        judge_layers(c, blobs);
         remove_snapshots(c, blobs);
+    }
     if (json_object_size(c->lost) > 0)
         clear_incomplete(c, blobs);
 }
