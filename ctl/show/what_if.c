@@ -316,8 +316,10 @@ static const char *entrance_text(struct arena *a, const json_t *entrance, bool h
         return arena_printf(a, "%s, and the DNS records would lead there until there is a majority",
                             own);
     return arena_printf(
-        a, "%s; those of routes would find other hosts after the DNS records' TTL of %lld s", own,
-        number_at(entrance, "TTLSeconds"));
+        a,
+        "%s; those of routes would find other hosts after the DNS records' TTL of %lld s, "
+        "which begins when the provider has changed them",
+        own, number_at(entrance, "TTLSeconds"));
 }
 
 static void print_entrances(struct printer *p, const json_t *report)

@@ -74,8 +74,9 @@ static int start_trial(struct change *c, const Skep__DnsSettings *settings, stru
     struct calls *calls = calls_of(c->in);
 
     if (dns_of(calls)->trial != NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "the leader is still trying other DNS settings; repeat this in a minute");
+        return err_set(
+            e, ERR_PRECONDITION,
+            "the leader is still trying other DNS settings; repeat this in a few minutes");
     struct dns_trial *t = xcalloc(1, sizeof(*t));
     const Skep__DnsSettings *given = ((Skep__DnsConfigureRequest *)c->in->request)->settings;
 

@@ -54,9 +54,9 @@ static void on_answer(void *ctx)
 
     if (j->answer.error != NULL)
         log_warn("dns.provider_failed", "name=%s error=\"%s\"", j->call.name, j->answer.error);
-    else if (j->call.action == PROVIDER_CREATE)
+    else if (j->call.action == PROVIDER_CREATE && j->answer.ticket.id == 0)
         log_info("dns.record_added", "name=%s address=%s", j->call.name, j->call.value);
-    else if (j->call.action == PROVIDER_DELETE)
+    else if (j->call.action == PROVIDER_DELETE && j->answer.ticket.id == 0)
         log_info("dns.record_removed", "name=%s address=%s", j->call.name, j->call.value);
     dns_keeper_on_answer(d->keeper, &j->answer, loop_now_ms(j->calls->loop));
     loop_timer_set(j->calls->loop, &d->timer, 0, on_timer, j->calls);

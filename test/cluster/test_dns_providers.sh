@@ -1,7 +1,7 @@
 #!/bin/bash
 # Names follow the hosts at the stand-ins of five providers, and a name behind Cloudflare's proxy stays there.
 # lab: -m 1 -w 1 --acme
-# seconds: 200
+# seconds: 260
 # shellcheck disable=SC2317 # the conditions are called by name
 . "$(dirname "$0")/lib/test.sh"
 . "$here/lib/https.sh"

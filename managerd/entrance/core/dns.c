@@ -6,8 +6,18 @@
 #include "common/message.h"
 #include "managerd/entrance/core/dns_name.h"
 #include "managerd/model/routes.h"
+#include "managerd/store/each.h"
 
-enum { EVENT_PAUSE_MS = 200, REFUSED_PAUSE_MS = 1000 };
+enum { EVENT_PAUSE_MS = 200, REFUSED_PAUSE_MS = 1000, QUOTA_MS = 60 * 1000 };
+
+/* What the provider has last said about the size of a zone. */
+struct kept_zone {
+    uint32_t quota;  /* 0: none is known */
+    int64_t others;  /* the records that are not the cluster's addresses */
+    int64_t own;     /* the cluster's, in this run */
+    uint64_t ask_ms; /* from then on, a list asks again */
+    struct name_share share;
+};
 
 struct kept_name {
     struct id id;
@@ -17,15 +27,19 @@ struct kept_name {
 struct dns_keeper {
     struct kept_name *names; /* one for each stored object, in the order of their ids */
     size_t name_count;
+    struct kept_zone *zones; /* in the order of the settings */
+    size_t zone_count;
     struct dns_hosts hosts;
     int64_t configured_at; /* of the settings to which the names' memories belong */
     uint64_t due_ms, ran_ms;
     uint64_t repaid_ms; /* when the calls so far no longer count against the burst */
     uint64_t paused_ms; /* until then, the provider wants no request */
+    bool locked;        /* no change begins until a running one has ended */
     bool waits;
     struct arena arena; /* of the call */
     struct provider_call call;
     struct name_memory *caller;
+    struct kept_zone *callers_zone;
 };
 
 struct pass {
@@ -56,6 +70,7 @@ void dns_keeper_free(struct dns_keeper *k)
     if (k == NULL)
         return;
     forget_names(k);
+    free(k->zones);
     dns_hosts_deinit(&k->hosts);
     arena_deinit(&k->arena);
     free(k);
@@ -94,6 +109,62 @@ static void update_hosts(struct dns_keeper *k, const struct core_env *env)
         k->names[i].memory.retry_ms = 0;
 }
 
+/* Returns how many records of each type so many names can have within `room` records. */
+static size_t fit(const struct dns_hosts *h, int64_t name_count, int64_t room)
+{
+    int64_t hosts[2] = { 0 }, each = NAME_RECORDS_MAX;
+
+    for (size_t i = 0; i < h->count; i++)
+        hosts[strchr(h->items[i].address, ':') != NULL] += h->items[i].health != TARGET_LOST;
+    while (each > 1 && name_count * (MIN(each, hosts[0]) + MIN(each, hosts[1])) > room)
+        each--;
+    return (size_t)each;
+}
+
+/* Divides what others leave of each zone among its names. The gap between the two limits keeps a
+ * challenge's records from making others come and go. */
+static void share_zones(struct dns_keeper *k, const struct store *s)
+{
+    const Skep__DnsSettings *d = dns_settings_of(s);
+
+    for (size_t i = 0; i < k->zone_count; i++) {
+        struct kept_zone *z = &k->zones[i];
+        int64_t name_count = 0, room = z->quota > 0 ? z->quota - z->others : INT32_MAX;
+
+        z->own = 0;
+        EACH_OBJECT (Skep__DnsName, n, s, SKEP__KIND__KIND_DNS_NAME) {
+            if (dns_settings_zone(d, n->name) != d->zones[i] ||
+                n->state == DNS_NAME_STATE(FOREIGN) || dns_name_is_remnant(n))
+                continue;
+            name_count++;
+            z->own += (int64_t)n->n_published;
+        }
+        z->share = (struct name_share){ fit(&k->hosts, name_count, room - DNS_FREE_WANTED),
+                                        fit(&k->hosts, name_count, room - DNS_FREE_MIN), z->quota };
+    }
+}
+
+static struct kept_zone *zone_of(const struct dns_keeper *k, const Skep__DnsSettings *d,
+                                 const char *name)
+{
+    const char *zone = dns_settings_zone(d, name);
+
+    for (size_t i = 0; zone != NULL && i < k->zone_count; i++) {
+        if (d->zones[i] == zone)
+            return &k->zones[i];
+    }
+    return NULL;
+}
+
+static bool is_changing(const struct dns_keeper *k)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < k->name_count; i++)
+        any |= name_is_changing(&k->names[i].memory);
+    return any;
+}
+
 static void add_new_names(const struct pass *p)
 {
     const struct store *s = p->env->store;
@@ -115,13 +186,16 @@ static void advance(struct pass *p, struct kept_name *name)
     const struct store *s = p->env->store;
     const Skep__DnsName *stored =
         (const Skep__DnsName *)store_get(s, SKEP__KIND__KIND_DNS_NAME, name->id.s);
-    struct name_step step = { p->arena, p->env, &p->keeper->hosts, &name->memory,
-                              .stored = stored };
+    struct name_step step = { p->arena,      p->env,           &p->keeper->hosts,
+                              &name->memory, .stored = stored, .locked = p->keeper->locked };
+    struct kept_zone *zone = zone_of(p->keeper, dns_settings_of(s), stored->name);
 
     /* The records of a zone that was given up stay as they are. */
-    step.forgets = dns_settings_zone(dns_settings_of(s), stored->name) == NULL;
-    if (!step.forgets)
+    step.forgets = zone == NULL;
+    if (zone != NULL) {
+        step.share = zone->share;
         name_decide(&step, routes_find_name(p->routed, p->routed_count, stored->name) != NULL);
+    }
     if (step.forgets)
         store_tx_remove(p->tx, SKEP__KIND__KIND_DNS_NAME, stored->id, stored->meta->version);
     else if (!message_equal(&step.next.base, &stored->base))
@@ -149,6 +223,11 @@ static const struct provider_call *start_call(struct dns_keeper *k, const struct
         k->call.value = arena_strdup(&k->arena, step->call.value);
     k->call.traits = step->memory->traits;
     k->caller = step->memory;
+    k->callers_zone = zone_of(k, dns_settings_of(step->env->store), step->call.name);
+    /* Records are given up only on a recent count, because a take-over makes them the cluster's. */
+    k->call.wants_quota =
+        k->call.action == PROVIDER_LIST &&
+        (k->ran_ms >= k->callers_zone->ask_ms || step->share.keeps < NAME_RECORDS_MAX);
     k->waits = true;
     return &k->call;
 }
@@ -164,15 +243,21 @@ const struct provider_call *dns_keeper_run(struct dns_keeper *k, const struct co
     k->due_ms = CORE_NEVER;
     if (dns_settings_paused(env->store))
         return NULL;
-    if (settings != NULL && settings->configured_at != k->configured_at) {
+    if (settings != NULL &&
+        (settings->configured_at != k->configured_at || settings->n_zones != k->zone_count)) {
         k->configured_at = settings->configured_at;
         k->paused_ms = 0;
         forget_names(k);
+        free(k->zones);
+        k->zone_count = settings->n_zones;
+        k->zones = xcalloc(k->zone_count + 1, sizeof(*k->zones));
     }
     match_store(k, env->store);
+    k->locked &= is_changing(k);
     if (settings != NULL) {
         p.routed_count = routes_names(&a, env->store, &p.routed);
         update_hosts(k, env);
+        share_zones(k, env->store);
         add_new_names(&p);
     }
     for (size_t i = 0; i < k->name_count && !store_tx_full(tx); i++)
@@ -204,9 +289,24 @@ void dns_keeper_on_result(struct dns_keeper *k, int rc)
 void dns_keeper_on_answer(struct dns_keeper *k, const struct provider_answer *answer,
                           uint64_t now_ms)
 {
-    name_on_answer(k->caller, &k->call, answer, now_ms);
+    struct kept_zone *z = k->callers_zone;
+
+    /* The provider may lock more than one set for a change, so ours may be the cause. */
+    if (answer->locked && k->call.action != PROVIDER_LIST && k->call.ticket.id == 0 &&
+        is_changing(k)) {
+        k->locked = k->caller->yields = true;
+    } else {
+        name_on_answer(k->caller, &k->call, answer, now_ms);
+        k->locked &= k->call.ticket.id == 0 || answer->ticket.id != 0;
+        k->paused_ms = now_ms + answer->pause_ms;
+    }
+    if (k->call.wants_quota && answer->error == NULL)
+        z->ask_ms = now_ms + QUOTA_MS;
+    if (answer->quota > 0) {
+        z->quota = answer->quota;
+        z->others = MAX(answer->usage - z->own, (int64_t)0);
+    }
     k->repaid_ms = MAX(k->repaid_ms, k->ran_ms) + (answer->cost_ms ? answer->cost_ms : DNS_CALL_MS);
-    k->paused_ms = now_ms + answer->pause_ms;
     k->waits = false;
     k->due_ms = 0;
 }

@@ -10,6 +10,9 @@
  * of lexicon cannot be counted: it makes two or three, and providers allow a few thousand an hour.
  */
 enum { DNS_BURST_MS = 360 * 1000, DNS_CALL_MS = 3000 };
+/* For challenges and the owner's records, names take no record that would leave a zone fewer than
+ * DNS_FREE_WANTED, and give records up below DNS_FREE_MIN. */
+enum { DNS_FREE_WANTED = 30, DNS_FREE_MIN = 20 };
 
 /* A keeper lasts for one leadership. */
 struct dns_keeper;

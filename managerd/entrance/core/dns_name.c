@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/backoff.h"
+#include "common/hash.h"
 #include "common/message.h"
 #include "common/text.h"
 #include "common/text_list.h"
@@ -52,12 +53,32 @@ static bool is_listed(const struct name_memory *m, const char *address)
     return text_list_has(l->values, l->count, address);
 }
 
+bool name_is_changing(const struct name_memory *m)
+{
+    return m->changes[RECORD_A].ticket.id != 0 || m->changes[RECORD_AAAA].ticket.id != 0;
+}
+
+/* A set of records takes one change at a time. */
+static bool is_busy(const struct name_memory *m, const char *address)
+{
+    return m->changes[type_of(address)].ticket.id != 0;
+}
+
+/* No list says whether such a record will exist. */
+static bool is_in_doubt(const struct name_memory *m, const char *address)
+{
+    return is_busy(m, address) && strcmp(m->changes[type_of(address)].address, address) == 0;
+}
+
 static void note_failure(struct name_memory *m, const char *error, uint64_t now_ms)
 {
     free(m->error);
     m->error = xstrdup(error);
     m->retry_ms = now_ms + backoff_ms(m->failures++, RETRY_MS_MIN, NAME_RETRY_MS_MAX);
-    m->changed[0] = '\0';
+    for (size_t t = 0; t < ARRAY_LEN(m->changes); t++) {
+        if (m->changes[t].ticket.id == 0)
+            m->changes[t].address[0] = '\0';
+    }
     forget_lists(m);
 }
 
@@ -97,31 +118,36 @@ void name_on_answer(struct name_memory *m, const struct provider_call *call,
         free(m->traits);
         m->traits = (Skep__DnsTraits *)message_clone(&answer->traits->base);
     }
+    struct record_change *c = &m->changes[type % ARRAY_LEN(m->changes)];
+
+    if (call->action != PROVIDER_LIST) {
+        *c = (struct record_change){ "", call->action, answer->ticket, now_ms + PROVIDER_POLL_MS };
+        (void)snprintf(c->address, sizeof(c->address), "%s", call->value);
+        m->yields = false;
+    }
     if (answer->error != NULL) {
         m->failures += answer->pause_ms >= PAUSE_MS_SHOWN; /* its cause is shown at once */
         note_failure(m, answer->error, now_ms);
         return;
     }
     if (call->action != PROVIDER_LIST) {
-        (void)snprintf(m->changed, sizeof(m->changed), "%s", call->value);
-        m->created = call->action == PROVIDER_CREATE;
-        m->must_create &= !m->created;
-        m->listed[type].known = false;
+        m->must_create &= call->action != PROVIDER_CREATE;
+        m->listed[type].known &= c->ticket.id != 0;
         return;
     }
     note_list(&m->listed[type], type, answer, now_ms);
-    if (m->changed[0] == '\0' || type_of(m->changed) != type)
+    if (type == RECORD_CNAME || c->address[0] == '\0' || c->ticket.id != 0)
         return;
     /* lexicon takes a name server's refusal of an update for a success. */
-    if (is_listed(m, m->changed) != m->created) {
+    if (is_listed(m, c->address) != (c->action == PROVIDER_CREATE)) {
         CLEANUP_FREE char *error =
             xasprintf("the provider has not %s the record for %s; check that the credentials may "
                       "change this name",
-                      m->created ? "made" : "removed", m->changed);
+                      c->action == PROVIDER_CREATE ? "made" : "removed", c->address);
 
         note_failure(m, error, now_ms);
     }
-    m->changed[0] = '\0';
+    c->address[0] = '\0';
 }
 
 /* ---- calls ---- */
@@ -131,10 +157,13 @@ static enum target_health health_of(const struct name_step *s, const char *addre
     return dns_hosts_health(s->hosts, address);
 }
 
-static const char *first_published(const struct name_step *s, enum target_health health)
+/* Leaves out the addresses for which `skips`, which may be NULL, is true. */
+static const char *first_published(const struct name_step *s, enum target_health health,
+                                   bool (*skips)(const struct name_memory *m, const char *address))
 {
     for (size_t i = 0; i < s->next.n_published; i++) {
-        if (health_of(s, s->next.published[i]) == health)
+        if (health_of(s, s->next.published[i]) == health &&
+            (skips == NULL || !skips(s->memory, s->next.published[i])))
             return s->next.published[i];
     }
     return NULL;
@@ -147,7 +176,7 @@ static enum urgency rank(const struct name_step *s, enum urgency urgency)
         return MAX(urgency, (enum urgency)URGENT_UNROUTED);
     if (s->memory->failures > 0)
         return URGENT_RETRY;
-    if (s->next.n_published > 0 && first_published(s, TARGET_LOST) == NULL)
+    if (s->next.n_published > 0 && first_published(s, TARGET_LOST, NULL) == NULL)
         return MAX(urgency, (enum urgency)URGENT_SPARE);
     return urgency;
 }
@@ -165,9 +194,26 @@ static void ask(struct name_step *s, enum urgency urgency, struct provider_call 
 
 static void change(struct name_step *s, enum provider_action action, const char *address)
 {
-    ask(s, URGENT_CHANGE,
-        (struct provider_call){
-            .action = action, .type = type_names[type_of(address)], .value = address });
+    if (!s->locked)
+        ask(s, s->memory->yields ? URGENT_CHECK : URGENT_CHANGE,
+            (struct provider_call){
+                .action = action, .type = type_names[type_of(address)], .value = address });
+}
+
+/* A question about a running change waits until the urgent changes of all names have begun. */
+static void poll_changes(struct name_step *s)
+{
+    for (size_t t = 0; t < ARRAY_LEN(s->memory->changes); t++) {
+        const struct record_change *c = &s->memory->changes[t];
+
+        if (c->ticket.id != 0 && s->env->now_ms < c->poll_ms) {
+            s->due_ms = MIN(s->due_ms, c->poll_ms);
+        } else if (c->ticket.id != 0 && s->urgency > URGENT_CHECK) {
+            s->urgency = URGENT_CHECK;
+            s->call = (struct provider_call){ c->action, s->stored->name, type_names[t], c->address,
+                                              .ticket = c->ticket };
+        }
+    }
 }
 
 /* Tells whether a list is younger than age_ms. If not, it asks for a new one. */
@@ -205,17 +251,38 @@ static bool has_lists(struct name_step *s, uint64_t age_ms, enum urgency urgency
 
 /* ---- what the lists mean ---- */
 
+/* Names that get only a few hosts begin at different ones, so that all hosts get visitors. */
+static struct dns_host *host_at(const struct name_step *s, size_t i)
+{
+    uint64_t first = s->share.grows_to < NAME_RECORDS_MAX ? hash_str(s->stored->name, 0) : 0;
+
+    return &s->hosts->items[(first % s->hosts->count + i) % s->hosts->count];
+}
+
+/* Returns a healthy address of this type that the name has beyond so many others, or NULL. */
+static const char *beyond(const struct name_step *s, enum record_type type, size_t count)
+{
+    for (size_t i = 0; i < s->hosts->count; i++) {
+        const struct dns_host *h = host_at(s, i);
+
+        if (h->health == TARGET_HEALTHY && type_of(h->address) == type &&
+            is_listed(s->memory, h->address) && count-- == 0)
+            return h->address;
+    }
+    return NULL;
+}
+
 /* Returns a healthy address for which the name has room, and that it does not own yet. */
-static char *next_to_claim(const struct name_step *s)
+static char *next_to_claim(const struct name_step *s, size_t room)
 {
     size_t taken[RECORD_TYPES] = { 0 };
 
     for (size_t i = 0; i < s->next.n_addresses; i++)
         taken[type_of(s->next.addresses[i])] += health_of(s, s->next.addresses[i]) != TARGET_LOST;
     for (size_t i = 0; i < s->hosts->count; i++) {
-        struct dns_host *h = &s->hosts->items[i];
+        struct dns_host *h = host_at(s, i);
 
-        if (h->health == TARGET_HEALTHY && taken[type_of(h->address)] < NAME_RECORDS_MAX &&
+        if (h->health == TARGET_HEALTHY && taken[type_of(h->address)] < room &&
             !is_own(s, h->address))
             return h->address;
     }
@@ -227,7 +294,7 @@ static const char *next_to_create(const struct name_step *s)
     for (size_t i = 0; i < s->next.n_addresses; i++) {
         const char *address = s->next.addresses[i];
 
-        if (health_of(s, address) == TARGET_HEALTHY &&
+        if (health_of(s, address) == TARGET_HEALTHY && !is_busy(s->memory, address) &&
             (s->memory->must_create || !is_listed(s->memory, address)))
             return address;
     }
@@ -323,9 +390,11 @@ static void drop_claims(struct name_step *s, bool has_foreign)
     s->next.addresses = NULL;
     for (size_t i = 0; i < before.n_addresses; i++) {
         char *address = before.addresses[i];
+        bool has_enough = s->share.grows_to < NAME_RECORDS_MAX &&
+                          beyond(s, type_of(address), s->share.grows_to - 1) != NULL;
 
-        if (is_listed(s->memory, address) ||
-            !(has_foreign || (credible && health_of(s, address) == TARGET_LOST)))
+        if (is_listed(s->memory, address) || is_in_doubt(s->memory, address) ||
+            !(has_foreign || has_enough || (credible && health_of(s, address) == TARGET_LOST)))
             LIST_ADD(s->arena, s->next.n_addresses, s->next.addresses, address);
     }
 }
@@ -346,22 +415,30 @@ static bool may_change(struct name_step *s)
 /* Returns false if the records are as they should be. */
 static bool change_records(struct name_step *s)
 {
-    const char *lost = first_published(s, TARGET_LOST);
-    const char *survivor = first_published(s, TARGET_HEALTHY);
+    const char *unwanted = first_published(s, TARGET_LOST, is_busy);
+    const char *survivor = first_published(s, TARGET_HEALTHY, is_in_doubt);
+    bool changing = name_is_changing(s->memory);
     char *address;
 
-    if (lost != NULL && survivor != NULL && !s->memory->must_create) {
+    for (enum record_type t = RECORD_A; t < RECORD_CNAME && unwanted == NULL; t++) {
+        if (s->share.keeps < NAME_RECORDS_MAX && !changing)
+            unwanted = beyond(s, t, s->share.keeps);
+    }
+    if (unwanted != NULL && survivor != NULL && !s->memory->must_create) {
         if (may_change(s))
-            change(s, PROVIDER_DELETE, lost);
+            change(s, PROVIDER_DELETE, unwanted);
         return true;
     }
-    if (next_to_claim(s) == NULL && next_to_create(s) == NULL)
-        return false;
-    if (!may_change(s))
-        return true;
-    while ((address = next_to_claim(s)) != NULL)
-        LIST_ADD(s->arena, s->next.n_addresses, s->next.addresses, address);
-    change(s, PROVIDER_CREATE, next_to_create(s));
+    if (next_to_claim(s, s->share.grows_to) == NULL && next_to_create(s) == NULL)
+        return changing;
+    if (may_change(s)) {
+        while ((address = next_to_claim(s, s->share.grows_to)) != NULL)
+            LIST_ADD(s->arena, s->next.n_addresses, s->next.addresses, address);
+        if (next_to_create(s) != NULL)
+            change(s, PROVIDER_CREATE, next_to_create(s));
+    }
+    if (s->urgency == URGENT_SPARE && s->share.grows_to < NAME_RECORDS_MAX)
+        s->urgency = URGENT_MORE;
     return true;
 }
 
@@ -373,10 +450,11 @@ static void set_state(struct name_step *s, Skep__DnsName__State state, const cha
 
 static enum urgency urgency_of_lists(const struct name_step *s)
 {
-    if (s->memory->changed[0] != '\0')
+    if (s->memory->changes[RECORD_A].address[0] || s->memory->changes[RECORD_AAAA].address[0])
         return URGENT_CHECK;
     bool is_settled = s->next.state == DNS_NAME_STATE(KEPT) && !s->next.take_over &&
-                      first_published(s, TARGET_LOST) == NULL && next_to_claim(s) == NULL;
+                      first_published(s, TARGET_LOST, NULL) == NULL &&
+                      next_to_claim(s, s->share.grows_to) == NULL;
 
     return is_settled ? URGENT_ROUTINE : URGENT_LIST;
 }
@@ -400,6 +478,11 @@ static void keep_records(struct name_step *s)
         set_state(s, DNS_NAME_STATE(FOREIGN), foreign);
     else if (dns_hosts_all_lost(s->hosts))
         set_state(s, DNS_NAME_STATE(FAILED), ""); /* dns_name_judge() has the words */
+    else if (!covered && s->next.n_published > 0 && s->share.grows_to < NAME_RECORDS_MAX &&
+             next_to_claim(s, NAME_RECORDS_MAX) != NULL)
+        set_state(
+            s, DNS_NAME_STATE(KEPT),
+            arena_printf(s->arena, "the provider allows %u records in the zone", s->share.quota));
     else
         set_state(s, s->next.n_published > 0 ? DNS_NAME_STATE(KEPT) : DNS_NAME_STATE(PENDING), "");
     if (!covered && foreign == NULL && change_records(s))
@@ -418,9 +501,12 @@ static void keep_records(struct name_step *s)
 static bool remove_record(struct name_step *s, const char *address)
 {
     struct name_memory *m = s->memory;
+    struct record_change *c = &m->changes[type_of(address)];
 
-    if (!m->created && strcmp(m->changed, address) == 0) {
-        m->changed[0] = '\0';
+    if (name_is_changing(m))
+        return false;
+    if (c->action == PROVIDER_DELETE && strcmp(c->address, address) == 0) {
+        c->address[0] = '\0';
         return true;
     }
     if (!has_list(s, type_of(address), FRESH_MS, URGENT_LIST))
@@ -493,6 +579,7 @@ void name_decide(struct name_step *s, bool routed)
         keep_records(s);
     else
         remove_records(s);
+    poll_changes(s);
     /* Without a route, only this state keeps the records from being removed. */
     if (s->memory->failures >= FAILURES_SHOWN &&
         (routed || s->next.state != DNS_NAME_STATE(FOREIGN)))

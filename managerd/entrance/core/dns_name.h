@@ -25,11 +25,16 @@ struct name_memory {
         char **values;
         size_t count;
     } listed[RECORD_TYPES];
-    uint64_t wildcard_version;  /* of the wildcard above it when the lists were made */
-    char changed[IP_CHARS + 1]; /* the address of a change that no list has confirmed yet */
-    bool created;               /* that change was a creation */
-    bool must_create;           /* the listed records may only be a wildcard's */
-    Skep__DnsTraits *traits;    /* the newest; NULL: none are known */
+    struct record_change { /* one that no list has confirmed yet */
+        char address[IP_CHARS + 1];
+        enum provider_action action;
+        struct provider_ticket ticket; /* while the provider is at work */
+        uint64_t poll_ms;
+    } changes[RECORD_CNAME];
+    bool yields;               /* its last change was refused as locked, so other names go first */
+    uint64_t wildcard_version; /* of the wildcard above it when the lists were made */
+    bool must_create;          /* the listed records may only be a wildcard's */
+    Skep__DnsTraits *traits;   /* the newest; NULL: none are known */
     uint32_t failures;
     uint64_t retry_ms;
     char *error;
@@ -43,10 +48,17 @@ enum urgency {
     URGENT_LIST,
     URGENT_CHECK,
     URGENT_SPARE, /* the name has records, and none of a lost address */
+    URGENT_MORE,  /* it wants more records, for which other names may have to make room */
     URGENT_RETRY,
     URGENT_UNROUTED,
     URGENT_ROUTINE,
     NO_CALL,
+};
+
+/* Says how many records of each type the names of a zone may have, so that it keeps room. */
+struct name_share {
+    size_t grows_to, keeps; /* 1 to NAME_RECORDS_MAX, which takes no record from any name */
+    uint32_t quota;
 };
 
 struct name_step {
@@ -56,6 +68,8 @@ struct name_step {
     const struct dns_hosts *hosts;
     struct name_memory *memory;
     const Skep__DnsName *stored;
+    struct name_share share;
+    bool locked; /* no change may begin */
     /* These are the decision. If `next` differs from `stored`, it is stored before any call. */
     Skep__DnsName next;
     bool forgets; /* the object is removed */
@@ -67,6 +81,8 @@ struct name_step {
 void name_decide(struct name_step *s, bool routed);
 void name_on_answer(struct name_memory *m, const struct provider_call *call,
                     const struct provider_answer *answer, uint64_t now_ms);
+/* Tells whether the provider is at work on a change. */
+bool name_is_changing(const struct name_memory *m);
 void name_memory_deinit(struct name_memory *m);
 
 #endif

@@ -25,6 +25,12 @@ static const char *below(struct rest *r, const char *path, const char *id)
     return arena_printf(r->arena, "%s/%s", path, id);
 }
 
+static json_t *zones_of(struct rest *r, const char *name)
+{
+    return rest_list(r, arena_printf(r->arena, "/zones?name=%s&status=active", name), "result",
+                     name);
+}
+
 /* The given ID may be that of a zone above. Any other zone would append its name to the records. */
 static const char *find_zone(struct rest *r)
 {
@@ -33,13 +39,17 @@ static const char *find_zone(struct rest *r)
     const char *name = json_member_text(json_object_get(given, "result"), "name");
 
     for (const char *rest = r->zone; strchr(rest, '.') != NULL; rest = strchr(rest, '.') + 1) {
-        if (strcmp(rest, name) == 0) {
+        const json_t *like = rest_may_spell(name, rest) ? zones_of(r, rest) : NULL;
+        bool is_given = strcmp(rest, name) == 0;
+
+        for (size_t i = 0; i < json_array_size(like); i++)
+            is_given |= strcmp(json_member_text(json_array_get(like, i), "id"), id) == 0;
+        if (is_given) {
             r->zone = rest;
             return id;
         }
     }
-    const char *path = arena_printf(r->arena, "/zones?name=%s&status=active", r->zone);
-    const json_t *found = rest_list(r, path, "result", r->zone);
+    const json_t *found = zones_of(r, r->zone);
 
     if (json_array_size(found) > 1)
         rest_fail(r, "Cloudflare has several zones of that name; set LEXICON_CLOUDFLARE_ZONE_ID");
@@ -59,6 +69,18 @@ static bool is_proxied(const json_t *record)
     return json_is_true(json_object_get(record, "proxied"));
 }
 
+/* A failover must not depend on this request, so only a wish for a pause fails the call. */
+static void read_quota(struct rest *r)
+{
+    const json_t *found = json_object_get(
+        rest_request(r, "GET", arena_printf(r->arena, "%s/usage", r->path), NULL), "result");
+
+    r->answer.quota = (uint32_t)rest_number(found, "record_quota");
+    r->answer.usage = (uint32_t)rest_number(found, "record_usage");
+    if (r->answer.pause_ms == 0)
+        r->answer.error = NULL;
+}
+
 static void list(struct rest *r)
 {
     r->path = arena_printf(r->arena, "%s/dns_records", below(r, "/zones", find_zone(r)));
@@ -74,6 +96,8 @@ static void list(struct rest *r)
     }
     if (r->record_count == 0 && r->call->traits != NULL)
         r->traits->proxied = r->call->traits->proxied;
+    if (r->call->wants_quota && r->answer.error == NULL)
+        read_quota(r);
 }
 
 /* Until its first record is made, a name is served by the nearest wildcard. */

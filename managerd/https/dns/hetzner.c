@@ -1,10 +1,8 @@
 /* Speaks the zones and RRsets of Hetzner's Cloud API. */
 #include <string.h>
 
-#include "common/backoff.h"
+#include "common/clock.h"
 #include "managerd/https/dns/rest.h"
-
-enum { POLL_MS_MIN = 500, POLL_MS_MAX = 3000 };
 
 static bool has_next_page(const json_t *answer, int page)
 {
@@ -53,35 +51,54 @@ static void list(struct rest *r)
     r->traits->ttl_seconds = MAX(r->traits->ttl_seconds, (uint32_t)rest_number(about, "ttl"));
 }
 
+static const char *verb_of(const struct rest *r)
+{
+    return r->call->action == PROVIDER_CREATE ? "add_records" : "remove_records";
+}
+
+/* An action takes seconds, so the caller gets a ticket and may begin others meanwhile. */
+static void judge_action(struct rest *r, const json_t *answer, uint64_t deadline_ms)
+{
+    const json_t *action = json_object_get(answer, "action");
+    const char *status = json_member_text(action, "status");
+
+    if (strcmp(status, "running") == 0 && rest_number(action, "id") > 0) {
+        r->answer.ticket = (struct provider_ticket){ rest_number(action, "id"), deadline_ms };
+        if (clock_now_ms() > deadline_ms)
+            rest_fail(r, "Hetzner has not finished in time");
+    } else if (strcmp(status, "success") != 0) {
+        rest_fail(r, arena_printf(r->arena, "Hetzner's action %s has failed: %s", verb_of(r),
+                                  provider_quote(r->provider, explain(r->arena, action))));
+    }
+}
+
+static void poll_action(struct rest *r)
+{
+    const char *path = arena_printf(r->arena, "/zones/actions/%lld", (long long)r->call->ticket.id);
+
+    judge_action(r, rest_request(r, "GET", path, NULL), r->call->ticket.deadline_ms);
+}
+
 /* These actions leave the set's other records and its labels alone. They may fail later. */
-static void act(struct rest *r, const char *verb, json_t *body)
+static void act(struct rest *r, json_t *body)
 {
     const char *path =
-        arena_printf(r->arena, "%s/%s/%s/actions/%s", r->path, r->label, r->call->type, verb);
-    const json_t *action = json_object_get(rest_request(r, "POST", path, body), "action");
+        arena_printf(r->arena, "%s/%s/%s/actions/%s", r->path, r->label, r->call->type, verb_of(r));
 
-    path = arena_printf(r->arena, "/zones/actions/%lld", (long long)rest_number(action, "id"));
-    for (uint32_t i = 0; strcmp(json_member_text(action, "status"), "running") == 0; i++) {
-        (void)provider_pause(r->provider, backoff_ms(i, POLL_MS_MIN, POLL_MS_MAX));
-        action = json_object_get(rest_request(r, "GET", path, NULL), "action");
-    }
-    if (strcmp(json_member_text(action, "status"), "success") != 0)
-        rest_fail(r, arena_printf(r->arena, "Hetzner's action %s has failed: %s", verb,
-                                  provider_quote(r->provider, explain(r->arena, action))));
+    judge_action(r, rest_request(r, "POST", path, body), r->deadline_ms);
 }
 
 /* A set that exists refuses any TTL but its own. */
 static void create(struct rest *r, const struct rest_record *record)
 {
-    act(r, "add_records",
-        json_pack("{s[{ss ss}] so*}", "records", "value", record->value, "comment",
-                  json_member_text(record->json, "comment"), "ttl",
-                  r->answer.count == 0 ? json_integer(record->ttl_s) : NULL));
+    act(r, json_pack("{s[{ss ss}] so*}", "records", "value", record->value, "comment",
+                     json_member_text(record->json, "comment"), "ttl",
+                     r->answer.count == 0 ? json_integer(record->ttl_s) : NULL));
 }
 
 static void remove_record(struct rest *r, const struct rest_record *record)
 {
-    act(r, "remove_records", json_pack("{s[O]}", "records", record->json));
+    act(r, json_pack("{s[O]}", "records", record->json));
 }
 
 const struct rest_driver rest_hetzner = {
@@ -99,4 +116,5 @@ const struct rest_driver rest_hetzner = {
     .list = list,
     .create = create,
     .remove = remove_record,
+    .poll = poll_action,
 };

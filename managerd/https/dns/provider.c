@@ -38,10 +38,20 @@ bool provider_pause(const struct provider *p, uint32_t ms)
 
 struct provider_answer provider_insist(const struct provider *p, const struct provider_call *call)
 {
-    struct provider_answer answer = provider_ask(p, call);
-    bool waits = answer.pause_ms > 0 && answer.pause_ms <= INSIST_MS_MAX;
+    struct provider_call next = *call;
 
-    return waits && provider_pause(p, answer.pause_ms) ? provider_ask(p, call) : answer;
+    for (uint32_t paused_ms = 0;;) {
+        const struct provider_answer answer = provider_ask(p, &next);
+
+        paused_ms += answer.pause_ms;
+        if (answer.ticket.id != 0) {
+            next.ticket = answer.ticket;
+            (void)provider_pause(p, PROVIDER_POLL_MS); /* a canceled call fails at once */
+        } else if (answer.pause_ms == 0 || paused_ms > INSIST_MS_MAX ||
+                   !provider_pause(p, answer.pause_ms)) {
+            return answer;
+        }
+    }
 }
 
 /* lexicon takes a name server's refusal of an update for a success. */

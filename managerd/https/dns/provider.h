@@ -16,9 +16,10 @@ struct provider {
 
 /* Checks that this host has the programs that the provider needs. */
 int provider_check_installed(const char *name, struct err *e) MUST_CHECK;
-/* The call's name must be in one of the zones. */
+/* The call's name must be in one of the zones. A change may be answered with a ticket. */
 struct provider_answer provider_ask(const struct provider *p, const struct provider_call *call);
-/* Asks once more if the provider wants a short pause. It is for callers without a pace. */
+/* Waits for a change's end, and asks again if the provider wants short pauses. It is for callers
+ * without a pace. */
 struct provider_answer provider_insist(const struct provider *p, const struct provider_call *call);
 /* Lists the name a few times until it shows a change that was made, and returns the last list. */
 struct provider_answer provider_confirm(const struct provider *p, const struct provider_call *made);

@@ -122,12 +122,33 @@ static void create(struct rest *r, const json_t *notes)
 }
 
 /* Every change begins with a list, so it can be repeated, and sees what the owner has just set. */
+static void carry_out(struct rest *r)
+{
+    const struct provider_call *call = r->call;
+    bool exists = false;
+
+    r->driver->list(r);
+    json_t *notes = merge_notes(r, call->traits != NULL ? call->traits->notes : "");
+
+    if (r->answer.error == NULL)
+        r->answer.traits = r->traits;
+    for (size_t i = 0; call->value != NULL && i < r->record_count; i++) {
+        if (strcmp(r->records[i]->value, call->value) != 0)
+            continue;
+        exists = true;
+        if (call->action == PROVIDER_DELETE)
+            r->driver->remove(r, r->records[i]);
+    }
+    if (call->action == PROVIDER_CREATE && !exists && r->answer.error == NULL)
+        create(r, notes);
+    json_decref(notes);
+}
+
 struct provider_answer rest_call(const struct provider *p, const struct provider_call *call)
 {
     const char *zone = dns_settings_zone(p->settings, call->name);
     int size = (int)(strlen(call->name) - strlen(zone)) - 1;
     struct rest r = { p, rest_driver_of(p->settings->provider), call, p->arena, .zone = zone };
-    bool exists = false;
 
     ASSERT(r.driver != NULL);
     r.label = size > 0 ? arena_printf(p->arena, "%.*s", size, call->name) : "@";
@@ -135,21 +156,12 @@ struct provider_answer rest_call(const struct provider *p, const struct provider
     r.deadline_ms = clock_now_ms() + CALL_MS_MAX;
     r.curl = curl_easy_init();
     r.kept = json_array();
-    r.driver->list(&r);
-    json_t *notes = merge_notes(&r, call->traits != NULL ? call->traits->notes : "");
-
-    if (r.answer.error == NULL)
-        r.answer.traits = r.traits;
-    for (size_t i = 0; call->value != NULL && i < r.record_count; i++) {
-        if (strcmp(r.records[i]->value, call->value) != 0)
-            continue;
-        exists = true;
-        if (call->action == PROVIDER_DELETE)
-            r.driver->remove(&r, r.records[i]);
-    }
-    if (call->action == PROVIDER_CREATE && !exists && r.answer.error == NULL)
-        create(&r, notes);
-    json_decref(notes);
+    if (call->ticket.id != 0)
+        r.driver->poll(&r);
+    else
+        carry_out(&r);
+    if (r.answer.error != NULL)
+        r.answer.ticket.id = 0;
     json_decref(r.kept);
     curl_easy_cleanup(r.curl);
     return r.answer;

@@ -46,6 +46,8 @@ struct rest_driver {
     /* The record's JSON has only its notes. */
     void (*create)(struct rest *r, const struct rest_record *record);
     void (*remove)(struct rest *r, const struct rest_record *record);
+    /* Asks about the call's ticket. It is NULL if the provider finishes every change at once. */
+    void (*poll)(struct rest *r);
 };
 enum { REST_TOKEN, REST_USER, REST_ZONE_ID };
 extern const struct rest_driver rest_cloudflare, rest_hetzner, rest_digitalocean;
@@ -63,6 +65,8 @@ const char *rest_variable(const struct rest *r, int index);
 json_t *rest_request(struct rest *r, const char *method, const char *path, json_t *body);
 /* Returns the items with this name from the member `key` of all pages. The path has a query. */
 json_t *rest_list(struct rest *r, const char *path, const char *key, const char *name);
+/* Cloudflare lists an international name in Unicode. Only its filter says which name that is. */
+bool rest_may_spell(const char *listed, const char *name);
 void rest_add_record(struct rest *r, const struct rest_record *record);
 void rest_fail(struct rest *r, const char *error);
 

@@ -1,5 +1,6 @@
 /* Sends the drivers' requests. Only the driver's own URL gets the token, because neither a redirect
  * nor a page's link is followed. */
+#include <ctype.h>
 #include <string.h>
 
 #include "common/buf.h"
@@ -76,7 +77,11 @@ static void note_refusal(struct rest *r, const json_t *answer)
         r->answer.pause_ms = (uint32_t)pause_s * 1000;
         advice = arena_printf(r->arena, "; its rate limit needs a pause of %d s", (int)pause_s);
     } else if (r->status == 409 || r->status == 423) {
-        r->answer.pause_ms = BUSY_PAUSE_MS;
+        const char *code = json_member_text(json_object_get(answer, "error"), "code");
+
+        /* Hetzner gives the same status to a set that its owner has protected. */
+        r->answer.locked = strcmp(code, "protected") != 0;
+        r->answer.pause_ms = r->answer.locked ? BUSY_PAUSE_MS : 0;
     } else if (r->status == 401 || r->status == 403 || r->status == 404) {
         advice = arena_printf(r->arena, "; %s", r->driver->token_rule);
     }
@@ -110,6 +115,13 @@ json_t *rest_request(struct rest *r, const char *method, const char *path, json_
     return r->answer.error == NULL ? answer : NULL;
 }
 
+bool rest_may_spell(const char *listed, const char *name)
+{
+    while (*listed != '\0' && isascii((unsigned char)*listed))
+        listed++;
+    return *listed != '\0' && strstr(name, "xn--") != NULL;
+}
+
 json_t *rest_list(struct rest *r, const char *path, const char *key, const char *name)
 {
     json_t *all = json_array(), *answer = NULL, *item;
@@ -120,7 +132,9 @@ json_t *rest_list(struct rest *r, const char *path, const char *key, const char 
         if (!json_is_array(json_object_get(answer, key)))
             rest_fail(r, arena_printf(r->arena, "%s has sent no list", r->driver->name));
         for (size_t i = 0; (item = json_array_get(json_object_get(answer, key), i)) != NULL; i++) {
-            if (strcasecmp(json_member_text(item, "name"), name) == 0)
+            const char *listed = json_member_text(item, "name");
+
+            if (strcasecmp(listed, name) == 0 || rest_may_spell(listed, name))
                 (void)json_array_append(all, item);
         }
     }

@@ -7,14 +7,23 @@
 #include "managerd/https/dns/text_record.h"
 #include "managerd/model/dns_names.h"
 
-enum { ADDRESSES_MS_MAX = 60 * 1000 }; /* then nothing new is begun, because `ctl` waits */
+/* After this time nothing new is begun, because `ctl` waits for five minutes. A zone takes ten
+ * changes, and one with a ticket takes up to 17 s. */
+enum { ADDRESSES_MS_MAX = 60 * 1000, TICKETS_MS_MAX = 200 * 1000 };
 
 struct trial {
     const struct provider *p;
     Skep__DnsConfigureResponse *found;
     uint64_t deadline_ms;
     uint32_t ttl_s; /* as the provider has listed it */
+    bool skipped;   /* a test, for lack of time */
 };
+
+static bool is_late(struct trial *t)
+{
+    t->skipped = clock_now_ms() > t->deadline_ms;
+    return t->skipped;
+}
 
 #define WARN(t, ...)                                                                               \
     LIST_ADD((t)->p->arena, (t)->found->n_warnings, (t)->found->warnings,                          \
@@ -39,7 +48,7 @@ static const char *try_addresses(struct trial *t, const char *name, const char *
     struct provider_answer answer = { 0 };
     size_t made = 0;
 
-    if (clock_now_ms() > t->deadline_ms || !provider_pause(t->p, 0))
+    if (is_late(t) || !provider_pause(t->p, 0))
         return NULL;
     while (answer.error == NULL && made < count) {
         call.value = values[made++];
@@ -64,14 +73,14 @@ static const char *try_addresses(struct trial *t, const char *name, const char *
 }
 
 /* That name is in use, so it is only read. */
-static bool lists_bare_domain(const struct trial *t, const char *zone)
+static bool lists_bare_domain(struct trial *t, const char *zone)
 {
     static const char *const types[] = { "NS", "A", "MX", "TXT" };
 
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {
         const struct provider_call list = { PROVIDER_LIST, zone, .type = types[i] };
 
-        if (clock_now_ms() > t->deadline_ms || provider_ask(t->p, &list).count > 0)
+        if (is_late(t) || provider_ask(t->p, &list).count > 0)
             return true;
     }
     return false;
@@ -93,7 +102,7 @@ static void try_zone(struct trial *t, const char *zone, const char *word)
              "lexicon lists no record of %s itself; if it has any, a route of that name cannot "
              "follow the hosts",
              zone);
-    if (clock_now_ms() > t->deadline_ms)
+    if (t->skipped)
         WARN(t, "the provider is slow, so address records were not fully tried in %s", zone);
 }
 
@@ -101,7 +110,9 @@ int provider_try(const struct provider *p, const char *word, bool with_addresses
                  Skep__DnsConfigureResponse *found, struct err *e)
 {
     const Skep__DnsSettings *d = p->settings;
-    struct trial t = { p, found, .deadline_ms = clock_now_ms() + ADDRESSES_MS_MAX };
+    const struct rest_driver *driver = rest_driver_of(d->provider);
+    uint64_t limit_ms = driver != NULL && driver->poll != NULL ? TICKETS_MS_MAX : ADDRESSES_MS_MAX;
+    struct trial t = { p, found, .deadline_ms = clock_now_ms() + limit_ms };
     int rc = provider_check_installed(d->provider, e);
     const char *unknown;
 
@@ -114,14 +125,15 @@ int provider_try(const struct provider *p, const char *word, bool with_addresses
             (rc = text_record_remove(p, name, word, e)) < 0)
             return err_wrap(e, rc, "cannot change the zone %.60s", d->zones[i]);
         if (i == 0)
-            check_removed(&t, &(struct provider_call){ PROVIDER_DELETE, name, "TXT", word, NULL });
+            check_removed(&t,
+                          &(struct provider_call){ PROVIDER_DELETE, name, "TXT", .value = word });
     }
     for (size_t i = 0; with_addresses && i < d->n_zones; i++)
         try_zone(&t, d->zones[i], word);
     if (t.ttl_s > dns_settings_ttl_s(d))
         WARN(&t, "the provider raises the TTL to %u s, so visitors leave a lost host that late",
              t.ttl_s);
-    if (rest_driver_of(d->provider) != NULL) {
+    if (driver != NULL) {
         if ((unknown = rest_unknown_variable(p)) != NULL)
             WARN(&t, "%s has no effect; remove it from the env file", unknown);
     } else if ((unknown = lexicon_unknown_variable(p)) != NULL) {

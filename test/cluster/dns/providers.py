@@ -15,11 +15,14 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-ZONES = ("lab.example.com", "example.com", "example.org")
+ZONES = ("lab.example.com", "example.com", "example.org", "xn--bcher-kva.example", "xn--kse-qla.example")
 TOKEN, READ_TOKEN, USER, GLOBAL_KEY = "s3cr3tT0k3n", "r3adT0k3n", "owner@mail.test", "gl0balK3y"
 DATE = "2026-01-01T00:00:00Z"
+# The seconds that 27 actions took at Hetzner in January 2026, by the recordings of lexicon's tests.
+TOOK = (4, 2, 5, 3, 17, 4, 3, 6, 2, 4, 13, 3, 5, 2, 8, 4, 3, 5, 15, 3, 4, 2, 7, 3, 5, 4, 3)
+FREE_QUOTA = 200
 lock = threading.Lock()
-actions, recent = [], {}
+actions, running, recent = [], [], {}
 
 
 class Refusal(Exception):
@@ -39,6 +42,10 @@ def load(name, default):
             return json.load(file)
     except FileNotFoundError:
         return default
+
+
+def now() -> float:
+    return load("clock", None) or time.monotonic()
 
 
 def zone_of(name):
@@ -64,6 +71,7 @@ class Call:
         self.path, self.query = unquote(url.path).rstrip("/"), dict(parse_qsl(url.query))
         self.body = json.loads(text) if text.startswith("{") else {}
         self.records, self.faults = load("zone.json", []), load("faults.json", {})
+        self.loaded = json.dumps(self.records)
         self.token = headers.get("Authorization", "").partition(" ")[2]
 
     def match(self, method, pattern):
@@ -87,6 +95,12 @@ class Call:
     def drop(self, records):
         self.records = [r for r in self.records if r not in records or r["type"] == self.faults.get("keep")]
 
+    def save(self) -> None:
+        if json.dumps(self.records) != self.loaded:
+            with open("zone.new", "w") as file:
+                json.dump(self.records, file)
+            os.rename("zone.new", "zone.json")
+
     def page(self, items, usual, most):
         """Returns the page's items, its number, its size and the number of the last page."""
         size = min(int(self.query.get("per_page", usual)), self.faults.get("page", most))
@@ -106,24 +120,30 @@ def cloudflare_page(c, items, usual, most):
         page=number, per_page=size, count=len(part), total_count=len(items), total_pages=last))
 
 
+def in_unicode(name: str) -> str:
+    return re.sub("xn--([^.]+)", lambda m: m[1].encode().decode("punycode"), name)
+
+
 def cloudflare_record(r):
     return {"proxied": False, "comment": None, "tags": [], "settings": {}, **r, "id": id_of(r),
-            "ttl": 1 if r.get("proxied") else r["ttl"]}
+            "name": in_unicode(r["name"]), "ttl": 1 if r.get("proxied") else r["ttl"]}
 
 
 def cloudflare(c):
     is_owner = (c.headers["X-Auth-Email"], c.headers["X-Auth-Key"]) == (USER, GLOBAL_KEY)
     need(is_owner or c.token in (TOKEN, READ_TOKEN), 403, 9109, f"Invalid access token {c.token}")
     need(c.method == "GET" or c.token != READ_TOKEN, 403, 10000, "Authentication error")
-    zones = [dict(id=id_of(z), name=z, status="active") for z in ZONES]
+    zones = {z: dict(id=id_of(z), name=in_unicode(z), status="active") for z in ZONES}
     if c.match("GET", "/client/v4/zones"):
-        return cloudflare_page(c, [z for z in zones if c.query.get("name") in (None, z["name"])], 20, 50)
+        return cloudflare_page(c, [zones[z] for z in zones if c.query.get("name") in (None, z)], 20, 50)
     m = re.fullmatch(r"/client/v4/zones/(\w+)(/dns_records)?(?:/(\w+))?", c.path)
-    zone = next((z for z in zones if m and z["id"] == m[1]), None)
+    zone = next((z for z in zones if m and id_of(z) == m[1]), None)
     need(zone, 404, 7003, "No route for that URI")
     if not m[2]:
-        return cloudflare_result(zone)
-    zone = zone["name"]
+        return cloudflare_result(zones[zone])
+    quota = c.faults.get("quota", FREE_QUOTA)
+    if m[3] == "usage":
+        return cloudflare_result(dict(record_quota=quota, record_usage=len(c.find(zone))))
     if c.method == "GET":
         found = c.find(zone, c.query.get("name"), c.query.get("type"))
         return cloudflare_page(c, list(map(cloudflare_record, found)), 100, 5000)
@@ -133,6 +153,7 @@ def cloudflare(c):
         need(ttl == 1 or 60 <= ttl <= 86400, 400, 1004, "DNS Validation Error", "Invalid TTL")
         need(kind != "TXT" or not c.body.get("proxied"), 400, 1004, "DNS Validation Error", "cannot be proxied")
         need(all(r["content"] != content for r in c.find(zone, name, kind)), 400, 81058, "identical record")
+        need(quota is None or len(c.find(zone)) < quota, 400, 81045, "Record quota exceeded.")
         more = {k: c.body[k] for k in ("proxied", "comment", "tags", "settings") if c.body.get(k)}
         return cloudflare_result(cloudflare_record(c.add(name, kind, content, ttl, **more)))
     found = [r for r in c.find(zone) if id_of(r) == m[3]]
@@ -160,22 +181,31 @@ def hetzner_change(c, zone, name, kind, verb, body):
         c.add(name, kind, item["value"], old[0]["ttl"] if old else body.get("ttl"), **more)
 
 
-def hetzner_action(c, action):
-    """An action takes effect when it is first asked about, so a client that does not wait is noticed."""
-    if action["status"] == "running":
+def hetzner_finish() -> None:
+    """An action takes effect only at its end, so a client that does not wait is noticed."""
+    for entry in [entry for entry in running if entry[0] <= now()]:
+        running.remove(entry)
+        (_, action, change), c = entry, Call("", urlsplit(""), {}, "")
         try:
-            hetzner_change(c, *action.pop("change"))
+            hetzner_change(c, *change)
             action.update(status="success", progress=100, finished=DATE)
         except Refusal as refusal:
             action.update(status="error", finished=DATE, error={"code": "action_failed", "message": refusal.args[-1]})
-    return 200, {"action": action}
+        c.save()
+
+
+def hetzner_work() -> None:
+    while True:
+        time.sleep(0.2)
+        with lock:
+            hetzner_finish()
 
 
 def hetzner(c):
     need(c.token in (TOKEN, READ_TOKEN), 401, "unauthorized", f"unable to authenticate {c.token}")
     need(c.method == "GET" or c.token == TOKEN, 401, "token_readonly", "the token is read-only")
     if m := c.match("GET", r"/v1(?:/zones)?/actions/(\d+)"):
-        return hetzner_action(c, actions[int(m[1]) - 1])
+        return 200, {"action": actions[int(m[1]) - 1]}
     m = re.match("/v1/zones/([^/]+)", c.path)
     need(m and m[1] in ZONES[1:], 404, "not_found", "zone not found")
     zone, number = m[1], ZONES.index(m[1])
@@ -194,13 +224,18 @@ def hetzner(c):
     need(m, 404, "not_found", "no such path")
     name, ttl, values = name_of(m[1], zone), c.body.get("ttl"), [item["value"] for item in c.body["records"]]
     old, invalid = c.find(zone, name, m[2]), (422, "invalid_input", "invalid input")
+    locked = (zone,) if c.faults.get("lock") == "zone" else (zone, name, m[2])
+    need(all(change[:len(locked)] != locked for _, _, change in running), 423, "locked", "an action is running")
+    need(name != c.faults.get("protect"), 423, "protected", "the RRSet is protected")
     need(not m[1].endswith((zone, ".")), *invalid, "the name must be relative")
     need(m[2] != "TXT" or all(re.fullmatch('".*"', v) for v in values), *invalid, "TXT values need quotes")
     need(ttl is None or ttl >= 60 and all(r["ttl"] == ttl for r in old), *invalid, "wrong TTL")
     need(any(r["content"] in values for r in old) == (m[3] == "remove_records"), *invalid, "duplicate or missing")
     action = dict(id=len(actions) + 1, command=m[3], status="running", progress=0, started=DATE, finished=None,
                   error=None, resources=[{"id": number, "type": "zone"}])
-    actions.append(dict(action, change=(zone, name, m[2], m[3], c.body)))
+    took = c.faults.get("took", TOOK)
+    running.append((now() + took[len(actions) % len(took)], action, (zone, name, m[2], m[3], c.body)))
+    actions.append(action)
     return 201, {"action": action}
 
 
@@ -313,12 +348,12 @@ HOSTS = {"api.cloudflare.com": (cloudflare, cloudflare_error, (1200, 300)),
 def answer_call(c, host):
     serve, error, limit = HOSTS[host]
     count, seconds = c.faults.get("limit", limit)
-    before, now = json.dumps(c.records), time.monotonic()
-    times = recent[host] = [t for t in recent.get(host, []) if t > now - seconds]
+    since = now() - seconds
+    times = recent[host] = [t for t in recent.get(host, []) if t > since]
     if len(times) >= count:
         headers = {} if serve is hetzner else {"Retry-After": seconds}
         return 429, error("rate_limit_exceeded", "too many requests", None), headers
-    times.append(now)
+    times.append(since + seconds)
     if "status" in c.faults and re.search(c.faults.get("on", ""), f"{c.method} {c.path} {c.query.get('name')}"):
         headers = {"Location": f"https://{c.faults.get('elsewhere', host)}/"}
         return c.faults["status"], c.faults.get("body", "") * c.faults.get("times", 1), headers
@@ -326,10 +361,7 @@ def answer_call(c, host):
         status, answer = serve(c)
     except Refusal as refusal:
         return refusal.args[0], error(*(*refusal.args, None)[1:4]), {}
-    if json.dumps(c.records) != before:
-        with open("zone.new", "w") as file:
-            json.dump(c.records, file)
-        os.rename("zone.new", "zone.json")
+    c.save()
     return status, answer, {}
 
 
@@ -339,7 +371,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def serve(self):
         text, host = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode(), self.headers["Host"]
+        time.sleep(load("faults.json", {}).get("latency", 0))
         with lock, open("requests", "a") as log:
+            hetzner_finish()
             status, answer, headers = answer_call(Call(self.command, urlsplit(self.path), self.headers, text), host)
             print(status, self.command, host + self.path, text.strip(), file=log)
         data = (answer if isinstance(answer, str) else json.dumps(answer)).encode()
@@ -387,6 +421,7 @@ def main(address, folder, certificate, key):
     names.bind((address, 53))
     os.chdir(folder)
     threading.Thread(target=serve_names, args=(names, address), daemon=True).start()
+    threading.Thread(target=hetzner_work, daemon=True).start()
     print("ready", flush=True)
     server.serve_forever()
 

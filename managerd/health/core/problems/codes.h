@@ -98,7 +98,8 @@
     X(NODE_DISK_FILLING, "node-disk-filling", "node", NOTICE)                                      \
     X(MIRROR_FULL_SOON, "mirror-full-soon", "mirror", NOTICE)                                      \
     X(NODE_MEMORY_SHORT, "node-memory-short", "node", NOTICE)                                      \
-    X(NODE_REBOOT_PENDING, "node-reboot-pending", "node", NOTICE)
+    X(NODE_REBOOT_PENDING, "node-reboot-pending", "node", NOTICE)                                  \
+    X(DNS_ZONE_FULL, "dns-zone-full", "cluster", NOTICE)
 
 #define PROBLEM_CONSTANT(constant, name, kind, severity) PROBLEM_##constant,
 enum problem_code { PROBLEM_CODES(PROBLEM_CONSTANT) PROBLEM_CODE_COUNT };

@@ -101,7 +101,7 @@ static void find_leftovers(struct scan *s, struct routed_name *names, size_t cou
     const char *detail = NULL;
 
     EACH_OBJECT (Skep__DnsName, n, s->store, SKEP__KIND__KIND_DNS_NAME) {
-        if (n->detail[0] == '\0' || n->n_addresses == 0 ||
+        if (n->detail[0] == '\0' || n->n_addresses == 0 || n->state == DNS_NAME_STATE(KEPT) ||
             routes_find_name(names, count, n->name) != NULL)
             continue;
         few_add(&left, n->name);
@@ -118,6 +118,26 @@ static void find_leftovers(struct scan *s, struct routed_name *names, size_t cou
                           arena_printf(s->arena, "has yet to remove the records of %s",
                                        few_text(s->arena, &left)),
                           "%s", first_detail(s, &left, detail));
+}
+
+static void find_held_back(struct scan *s)
+{
+    struct few names = { 0 };
+    const char *detail = NULL;
+
+    EACH_OBJECT (Skep__DnsName, n, s->store, SKEP__KIND__KIND_DNS_NAME) {
+        if (n->state != DNS_NAME_STATE(KEPT) || n->detail[0] == '\0')
+            continue;
+        few_add(&names, n->name);
+        detail = detail != NULL ? detail : n->detail;
+    }
+    if (detail != NULL)
+        (void)scan_report(s, PROBLEM_DNS_ZONE_FULL,
+                          arena_printf(s->arena, "points %s at only some of its hosts",
+                                       few_text(s->arena, &names)),
+                          "Skep leaves room for challenges and your own records, because %s. A "
+                          "wildcard route or a floating address needs fewer records",
+                          detail);
 }
 
 void find_in_dns(struct scan *s, const void *object)
@@ -140,6 +160,7 @@ void find_in_dns(struct scan *s, const void *object)
                    "ctl dns configure --take-over");
     else
         find_leftovers(s, names, count);
+    find_held_back(s);
     find_wrong_labels(s);
     find_in_names(s, &facts, names, count);
 }

@@ -1,10 +1,14 @@
 /* Asks the providers' stand-ins (test/cluster/dns/README.md), in a network of its own. */
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "common/assert.h"
 #include "common/buf.h"
+#include "common/clock.h"
 #include "common/spawn.h"
 #include "managerd/entrance/core/dns.h"
 #include "managerd/https/acme/uacme.h"
@@ -13,6 +17,7 @@
 #include "managerd/https/dns/trial.h"
 #include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
+#include "test/unit/virtual_clock.h"
 
 FILE_NEEDS("root ip openssl /usr/bin/python3 /etc/resolv.conf /etc/ssl/certs/ca-certificates.crt");
 
@@ -33,6 +38,24 @@ static Skep__DnsSettings settings;
 static const struct provider provider = { &a, &settings, NULL };
 static const Skep__DnsTraits *traits;
 
+/* Gives the stand-ins this test's clock, which may skip or be virtual, so that their delays cost
+ * little. */
+static void tell_time(uint64_t skip_ms)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static uint64_t skipped_ms;
+
+    (void)pthread_mutex_lock(&lock);
+    skipped_ms += skip_ms;
+    CLEANUP_FREE char *text = xasprintf("%.3f", (double)(clock_now_ms() + skipped_ms) / 1000);
+    CLEANUP_FREE char *next = xasprintf("%s/clock.new", folder),
+                      *path = xasprintf("%s/clock", folder);
+    FILE *file = fopen(next, "we");
+
+    ASSERT(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0 && rename(next, path) == 0);
+    (void)pthread_mutex_unlock(&lock);
+}
+
 static void start_server(void)
 {
     char ready;
@@ -45,6 +68,7 @@ static void start_server(void)
 
     ck_assert_int_eq(spawn_start(&s, &server, NULL), 0);
     ck_assert_int_eq(read(server.pipes[STDOUT_FILENO], &ready, 1), 1);
+    tell_time(0);
 }
 
 static void stop_server(void)
@@ -101,10 +125,14 @@ static void use(int which, const char *token)
 static struct provider_answer ask(enum provider_action action, const char *name, const char *value)
 {
     const char *type = value != NULL && strchr(value, ':') != NULL ? "AAAA" : "A";
-    const struct provider_answer answer =
-        provider_ask(&provider, &(struct provider_call){ action, name, type, value, traits });
+    struct provider_call call = { action, name, type, value, .traits = traits };
+    struct provider_answer answer = provider_ask(&provider, &call);
 
     traits = answer.traits != NULL ? answer.traits : traits;
+    while ((call.ticket = answer.ticket).id != 0) {
+        tell_time(PROVIDER_POLL_MS);
+        answer = provider_ask(&provider, &call);
+    }
     return answer;
 }
 
@@ -231,15 +259,6 @@ TEST_LOOP(an_alias_has_its_whole_target, 0, 3)
     ck_assert_str_eq(provider_ask(&provider, &list).values[0], targets[_i][1]);
 }
 
-TEST_LOOP(two_challenges_share_a_name, 0, DIRECT)
-{
-    use(_i, TOKEN);
-    ck_assert_int_eq(text_record_add(&provider, WEB, "one", NULL), 0);
-    ck_assert_int_eq(text_record_add_marked(&provider, WEB, "two", "me", NULL), 0);
-    text_record_sweep(&provider, WEB, "me");
-    ck_assert_str_eq(column("content"), _i == DIGITALOCEAN ? "one" : "\"one\"");
-}
-
 TEST_LOOP(an_address_gets_its_notes_back, CLOUDFLARE, HETZNER + 1)
 {
     use(_i, TOKEN);
@@ -293,6 +312,48 @@ TEST(no_failure_exposes_a_name)
     ck_assert_ptr_nonnull(ask(PROVIDER_CREATE, "new.example.com", H1).error);
     ck_assert_ptr_nonnull(ask(PROVIDER_DELETE, WEB, H2).error);
     ck_assert_str_eq(column("proxied"), "- true");
+}
+
+/* ---- Cloudflare's zones ---- */
+
+#define BOOKS "xn--bcher-kva.example"
+#define MUNICH "xn--mnchen-3ya." BOOKS
+
+TEST_LOOP(an_international_zone_works, 0, 4)
+{
+    /* These are no ID, the zone's own, that of the zone above, and that of another one. */
+    static const char *const ids[] = { "", "f8dd7b47a155bcd1727de887f47eeb06",
+                                       "f8dd7b47a155bcd1727de887f47eeb06",
+                                       "1e574cd4186ec4cda1bf1c12e0edac46" };
+
+    use(CLOUDFLARE, TOKEN);
+    set("CLOUDFLARE_ZONE_ID", ids[_i]);
+    spec_set(&settings.base, &a, _i == 2 ? "zones[0]=" MUNICH : "zones[0]=" BOOKS);
+    add(MUNICH, H1);
+    add(MUNICH, H2);
+    drop(MUNICH, H1);
+    ck_assert_str_eq(column("name"), MUNICH);
+    ck_assert_str_eq(column("content"), H2);
+}
+
+TEST(a_quota_is_read_if_the_provider_tells_it)
+{
+    const struct provider_call list = { PROVIDER_LIST, WEB, "A", .wants_quota = true };
+
+    use(CLOUDFLARE, TOKEN);
+    add(WEB, H1);
+    ck_assert_uint_eq(requests("usage"), 0);
+    struct provider_answer answer = provider_ask(&provider, &list);
+
+    ck_assert(answer.quota == 200 && answer.usage == 1);
+    put("faults.json", "{'quota':null}");
+    ck_assert_uint_eq(provider_ask(&provider, &list).quota, 0);
+    put("faults.json", "{'status':403,'on':'usage'}");
+    answer = provider_ask(&provider, &list);
+    ck_assert(answer.error == NULL && answer.count == 1 && answer.quota == 0);
+    put("faults.json", "{'quota':1}");
+    answer = ask(PROVIDER_CREATE, WEB, H2);
+    HAS(answer.error, "quota exceeded");
 }
 
 /* ---- the settings ---- */
@@ -399,8 +460,16 @@ TEST_LOOP(requests_are_counted_and_stay_below_the_limit, 0, DIRECT)
 
     use(_i, TOKEN);
     uint32_t request_ms = rest_driver_of(settings.provider)->request_ms;
-    uint32_t cost_ms = ask(PROVIDER_CREATE, WEB, H1).cost_ms;
+    struct provider_call call = { PROVIDER_CREATE, WEB, "A", .value = H1 };
+    uint32_t cost_ms = 0;
 
+    do {
+        const struct provider_answer answer = provider_ask(&provider, &call);
+
+        cost_ms += answer.cost_ms;
+        call.ticket = answer.ticket;
+        tell_time(PROVIDER_POLL_MS);
+    } while (call.ticket.id != 0);
     ck_assert_uint_eq(cost_ms, requests("") * request_ms);
     ck_assert_uint_lt((DNS_BURST_MS + limits[(unsigned)_i % DIRECT][1] * 1000) / request_ms,
                       limits[(unsigned)_i % DIRECT][0]);
@@ -443,4 +512,90 @@ TEST_LOOP(a_broken_answer_changes_nothing, 0, 5 * DIRECT)
     ck_assert_uint_gt(requests("GET"), 0);
     ck_assert_uint_eq(requests("gandi") + requests("POST") + requests("429 "), 0);
     ck_assert_ptr_null(traits);
+}
+
+/* ---- Hetzner's actions ---- */
+
+static pthread_t ticker;
+static atomic_bool stops;
+
+static void *tick(void *unused)
+{
+    while (!stops && provider_pause(&provider, 250))
+        tell_time(0);
+    return unused;
+}
+
+/* These tests wait, and come last, because the virtual clock makes lexicon's calls costly. */
+static void start_ticker(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    (void)pthread_once(&once, virtual_clock_start);
+    stops = false;
+    ck_assert_int_eq(pthread_create(&ticker, NULL, tick, NULL), 0);
+}
+
+static void stop_ticker(void)
+{
+    stops = true;
+    (void)pthread_join(ticker, NULL);
+}
+
+FIXTURE(start_ticker, stop_ticker);
+
+TEST_LOOP(two_challenges_share_a_name, 0, DIRECT)
+{
+    use(_i, TOKEN);
+    ck_assert_int_eq(text_record_add(&provider, WEB, "one", NULL), 0);
+    ck_assert_int_eq(text_record_add_marked(&provider, WEB, "two", "me", NULL), 0);
+    text_record_sweep(&provider, WEB, "me");
+    ck_assert_str_eq(column("content"), _i == DIGITALOCEAN ? "one" : "\"one\"");
+}
+
+TEST(a_change_returns_while_its_action_runs_and_locks_only_its_set)
+{
+    struct provider_call first = { PROVIDER_CREATE, WEB, "A", .value = H1 };
+    const struct provider_call second = { PROVIDER_CREATE, WEB, "A", .value = H2 };
+
+    use(HETZNER, TOKEN);
+    put("faults.json", "{'took':[3600]}");
+    first.ticket = provider_ask(&provider, &first).ticket;
+    ck_assert_int_ne(first.ticket.id, 0);
+    ck_assert(provider_ask(&provider, &second).locked);
+    put("faults.json", "{}");
+    add(WEB, "2001:db8::1");
+    ck_assert_int_eq(provider_ask(&provider, &first).ticket.id, first.ticket.id);
+    first.ticket.deadline_ms = 0;
+    struct provider_answer answer = provider_ask(&provider, &first);
+
+    ck_assert_pstr_eq(answer.error, "Hetzner has not finished in time");
+    ck_assert_int_eq(answer.ticket.id, 0);
+    tell_time(UINT64_C(3600) * 1000);
+    ck_assert_pstr_eq(provider_ask(&provider, &first).error, NULL);
+    ck_assert_uint_eq(requests("201 POST"), 2);
+}
+
+TEST(a_challenge_waits_for_a_locked_set_but_not_for_a_protected_one)
+{
+    const struct provider_call other = { PROVIDER_CREATE, WEB, "TXT", .value = "one" };
+
+    use(HETZNER, TOKEN);
+    put("faults.json", "{'took':[7],'protect':'example.com'}");
+    ck_assert_int_ne(provider_ask(&provider, &other).ticket.id, 0);
+    ck_assert_int_eq(text_record_add(&provider, WEB, "two", NULL), 0);
+    ck_assert_str_eq(column("content"), "\"one\" \"two\"");
+    const struct provider_answer answer = ask(PROVIDER_CREATE, "example.com", H1);
+
+    HAS(answer.error, "protected");
+    ck_assert(!answer.locked && answer.pause_ms == 0);
+}
+
+TEST(the_trial_has_time_for_the_actions)
+{
+    use(HETZNER, TOKEN);
+    put("faults.json", "{'took':[7]}");
+    ck_assert_str_eq(configure(), "");
+    ck_assert_uint_eq(requests("201 POST"), 10);
+    ck_assert_str_eq(column("name"), "");
 }

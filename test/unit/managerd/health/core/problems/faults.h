@@ -304,6 +304,8 @@ static const struct row {
     { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .node = PUBLIC },
     { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=FOREIGN" },
     { "dns-not-kept:web", .cluster = DNS "1", .service = ROUTE, .dns_name = "state=FAILED" },
+    { "; dns-zone-full:default", .cluster = DNS "1", .service = ROUTE, .node = PUBLIC,
+      .dns_name = KEPT "192.0.2.1 detail=quota" },
     { "dns-left:default", .cluster = DNS "1",
       .dns_name = "state=FAILED detail=oops addresses[0]=192.0.2.1" },
     { "", .cluster = DNS "1", .dns_name = "state=FAILED addresses[0]=192.0.2.1" },
