@@ -1,6 +1,6 @@
 #!/usr/bin/perl
 # Fails if a link in a Markdown file leads nowhere, if any file names a page of the manual that does not exist, or if
-# the manual's index lacks a page. Run it from the root of the tree.
+# the manual's index lacks a page. It also refuses a command that fails on a supported system. Run it from the root of the tree.
 use strict;
 use warnings;
 use File::Basename qw(dirname);
@@ -28,6 +28,8 @@ find({ no_chdir => 1, wanted => sub { push @files, $_ if -f && !m{^test/data/} &
 my $index = read_file('docs/README.md');
 for my $path (sort @files) {
     push @problems, map {"$path: there is no page $_"} grep { !-f } read_file($path) =~ m{\b(docs/[\w/-]+\.md)}g;
+    push @problems, "$path: Ubuntu 26.04's install cannot replace a file from a pipe; use umask and cat"
+        if $path =~ m{^(docs/|deploy/|README)} && read_file($path) =~ m{\binstall -[^|\n]*(/dev/stdin|/dev/fd/|<\()};
     next unless $path =~ /\.md$/;
     push @problems, "docs/README.md: add a link to $1" if $path =~ m{^docs/(?!README)(.+)} && index($index, "($1)") < 0;
     for my $link (prose_of($path) =~ /\]\((?!https?:)([^)\s]+)\)/g) {
