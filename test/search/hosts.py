@@ -1,4 +1,5 @@
 """A lab of its own for each life, and the laptop from which the team runs `ctl`."""
+import contextlib
 import json
 import os
 import pty
@@ -7,6 +8,7 @@ import select
 import subprocess
 import termios
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from judge import Result
@@ -74,6 +76,20 @@ class Lab:
 
     def client_network(self):
         return f'/proc/{int((self.folder / "hosts/client/init.pid").read_text())}/ns/net'
+
+    @contextlib.contextmanager
+    def little_memory(self, host: str, spare_bytes: int) -> Iterator[None]:
+        """Leaves a host's containers and builds only so much more memory than they have now."""
+        old = Path('/sys/fs/cgroup/memory')
+        group = (old if old.exists() else old.parent) / self.folder.name / host / 'docker'
+        limit = group / ('memory.limit_in_bytes' if old.exists() else 'memory.max')
+        used = int((group / ('memory.usage_in_bytes' if old.exists() else 'memory.current')).read_text())
+        former = limit.read_text()
+        limit.write_text(str(used + spare_bytes))
+        try:
+            yield
+        finally:
+            limit.write_text(former)
 
     def fault(self, *words):
         run(HERE / 'fault.sh', *words, env=self.env)

@@ -5,13 +5,13 @@ from dataclasses import dataclass, replace
 
 LENGTH = 25
 TRAITS = ('protected', 'terminal', 'unshared', 'released')  # the last is never drawn
-NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data', 'fill'}  # the latest release lacks their commands
+NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data', 'fill', 'greedy-build'}  # the latest release lacks these
 ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
 ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
-    r'return-with-data|edit(-stored)?|up|scale [23]|'
+    r'greedy-build|return-with-data|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
     r'pause|rollback|prune|drill|fill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
@@ -123,7 +123,7 @@ class Drawing:
                 (2, self.one_of('rename volume', '', 'carelessly')),
                 (3, self.one_of('older', 1, 3, '1 --build', '3 --build')),
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
-                (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'),
+                (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'), (2, 'greedy-build'),
                 (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'drill'), (3, 'fetch'),
                 (2, 'fill'),
                 (4 * ('migrations' in self.app), 'return-with-data'),

@@ -324,6 +324,23 @@ class Steps:
                 self.must('volume', 'rm', '--yes', volume['Name'])
         self.scene.is_safe = True
 
+    def do_greedy_build(self) -> None:
+        """Builds beside the data, with small processes that take all memory. Their number protects this machine."""
+        if self.lab.has_mirror:  # A virtual machine's cgroups are out of reach.
+            return
+        host, before, folder = self.host('data'), self.running_tasks(), self.folder / 'greedy'
+        folder.mkdir(exist_ok=True)
+        (folder / 'compose.yaml').write_text('services: {app: {build: {context: ., network: none}}}')
+        (folder / 'Dockerfile').write_text(
+            'FROM busybox\nRUN sleep 2; for i in $(seq 300); do { dd if=/dev/zero bs=4M count=1 || touch /killed; } '
+            '| sleep 1000 & sleep 0.02; [ ! -e /killed ] || exit 137; done; exit 1\n')
+        with self.lab.little_memory(host, 100 << 20):
+            result = self.ctl('compose', '-p', 'greedy', '-f', folder / 'compose.yaml', 'build', '--node', host)
+        if 'code: 137' not in result.text:
+            self.fail('no harm', f'the kernel has not ended the build: {result.last_line}')
+        if self.scene.is_alone and (ended := sorted(before[task] for task in before.keys() - self.running_tasks())):
+            self.fail('no harm', f'a build has ended {ended}')
+
     def do_drill(self):
         """Each application's check looks for entries. A deep health check cannot pass without the outside."""
         if self.deployed.check == 'deep' or not self.wait(30, self.visitors.acknowledged):
