@@ -16,7 +16,7 @@
     X(cluster_create) X(cluster_add) X(cluster_remove) X(cluster_update) X(cluster_upgrade) \
     X(context_create) X(context_ls) X(context_inspect) X(context_use) X(context_rm) X(dial_stdio) \
     X(dns_configure) \
-    X(image_ls) X(image_push) X(image_prune) \
+    X(image_ls) X(image_outdated) X(image_push) X(image_prune) \
     X(network_create) X(network_ls) X(network_inspect) X(network_rm) X(network_prune) X(network_check) \
     X(secret_create) X(secret_ls) X(secret_inspect) X(secret_rm) X(secret_update) X(secret_versions) \
     X(config_create) X(config_ls) X(config_inspect) X(config_rm) X(config_update) X(config_versions) \
@@ -69,7 +69,7 @@ static const struct cmd_group groups[] = {
     { "config", "Manage Swarm configs" },
     { "context", "Manage the saved addresses of clusters" },
     { "dns", "Manage the DNS records of routes" },
-    { "image", "Manage the images that were built in the cluster or pushed into it" },
+    { "image", "Manage the cluster's own images, and find newer ones in registries" },
     { "network", "Manage networks" },
     { "node", "Manage Swarm nodes" },
     { "notify", "Manage the receivers of messages about problems" },

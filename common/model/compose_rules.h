@@ -9,6 +9,7 @@
 #include "proto/specs.pb-c.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
+#define STACK_LABEL_IMAGE "com.docker.stack.image" /* as the file has it */
 #define PROJECT_LABEL "com.docker.compose.project"
 #define PROJECT_LABEL_SERVICE "com.docker.compose.service" /* the service's name in the file */
 /* Marks the temporary service of `compose run`. The value is Compose's, "True". */

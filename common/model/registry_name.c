@@ -63,6 +63,21 @@ void registry_name_of_image(const char *image, char ret[REGISTRY_NAME_BYTES_MAX]
         take_host(has_host ? image : HUB, ret);
 }
 
+char *registry_name_repository(struct arena *a, const char *image)
+{
+    char registry[REGISTRY_NAME_BYTES_MAX];
+    size_t first = strcspn(image, "/");
+    bool has_host = image[first] == '/' &&
+                    (strcspn(image, ".:") < first || strncmp(image, "localhost/", first + 1) == 0);
+    const char *path = has_host ? image + first + 1 : image;
+
+    registry_name_of_image(image, registry);
+    bool official = strcmp(registry, HUB) == 0 && path[0] != '\0' && strchr(path, '/') == NULL;
+
+    return arena_printf(a, "%s/%.*s", official ? HUB "/library" : registry,
+                        (int)strcspn(path, ":@"), path);
+}
+
 const char *registry_name_server(const char *registry)
 {
     return strcmp(registry, HUB) == 0 ? "https://index.docker.io/v1/" : registry;

@@ -3,6 +3,7 @@
 #ifndef SKEP_COMMON_MODEL_REGISTRY_NAME_H
 #define SKEP_COMMON_MODEL_REGISTRY_NAME_H
 
+#include "common/arena.h"
 #include "common/err.h"
 #include "common/mem.h"
 
@@ -14,6 +15,8 @@ int registry_name_parse(const char *text, char ret[REGISTRY_NAME_BYTES_MAX],
 /* Writes the registry that an engine contacts for an image, or "" if the name is empty or too long.
  */
 void registry_name_of_image(const char *image, char ret[REGISTRY_NAME_BYTES_MAX]);
+/* Returns REGISTRY/PATH for an image, without its tag and digest. A final slash stays. */
+char *registry_name_repository(struct arena *a, const char *image);
 /* Returns the name under which Docker and its credential helpers know a registry. */
 const char *registry_name_server(const char *registry);
 

@@ -12,8 +12,6 @@
 #include "ctl/composefile/value.h"
 #include "ctl/cli/cli.h"
 
-#define STACK_LABEL_IMAGE "com.docker.stack.image" /* as the file has it, without a digest */
-
 struct origin;
 
 struct stack {

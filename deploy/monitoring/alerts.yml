@@ -161,7 +161,7 @@ groups:
       - alert: SkepNeedsAttentionSoon
         expr: >-
           max by (code, kind, name, id) (skep_problem{
-            code=~"node-disk-filling|mirror-full-soon|node-memory-short|node-reboot-pending"
+            code=~"node-disk-filling|mirror-full-soon|node-memory-short|node-reboot-pending|image-outdated"
           })
         for: 15m
         keep_firing_for: 1m

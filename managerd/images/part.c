@@ -12,12 +12,15 @@ static void init(struct calls *calls)
 static void deinit(struct calls *calls)
 {
     image_sources_deinit(&images_of(calls)->image_sources);
+    job_join(images_of(calls)->job);
+    arena_deinit(&images_of(calls)->arena);
     renewal_free(images_of(calls)->renewal);
 }
 
 static void run(struct calls *calls)
 {
     renewal_run(images_of(calls)->renewal);
+    image_calls_run(calls);
 }
 
 static void on_event(struct calls *calls, const struct store_event *ev)

@@ -148,6 +148,7 @@ static const void *redact_cluster(struct arena *a, const void *object)
     copy->unlock_key = (ProtobufCBinaryData){ 0 };
     copy->n_former_addresses = 0; /* large, and of use to the allocator only */
     copy->former_addresses = NULL;
+    copy->n_tag_checks = 0;
     copy->acme_account = account_redacted(a, cluster->acme_account);
     if (cluster->dns != NULL) {
         copy->dns = arena_dup(a, cluster->dns, sizeof(*cluster->dns));

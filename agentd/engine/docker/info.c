@@ -89,6 +89,18 @@ static void parse_plugins(const json_t *info, struct arena *a, Skep__EngineDescr
     qsort(d->plugins, d->n_plugins, sizeof(d->plugins[0]), compare_pairs);
 }
 
+static void parse_registries(const json_t *config, struct arena *a, Skep__EngineDescription *d)
+{
+    const json_t *item;
+    const char *name;
+
+    json_object_foreach((json_t *)docker_json_get(config, "IndexConfigs"), name, item)
+    {
+        if (json_is_false(json_object_get(item, "Secure")))
+            LIST_ADD(a, d->n_insecure_registries, d->insecure_registries, arena_strdup(a, name));
+    }
+}
+
 static void add_managed(struct arena *a, const json_t *plugin, Skep__EngineDescription *d)
 {
     static const struct {
@@ -226,6 +238,7 @@ int info_parse(const char *body, size_t size, struct arena *a, Skep__NodeDescrip
     d->engine->version = arena_strdup(a, docker_json_str(o, "ServerVersion"));
     parse_labels(o, a, d->engine);
     parse_plugins(o, a, d->engine);
+    parse_registries(docker_json_get(o, "RegistryConfig"), a, d->engine);
     json_decref(o);
     *ret = d;
     return 0;

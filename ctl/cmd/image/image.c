@@ -1,15 +1,18 @@
-/* Implements `image ls`, `push` and `prune`. */
+/* Implements `image ls`, `outdated`, `push` and `prune`. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/model/image_name.h"
+#include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/image.h"
 #include "ctl/ops/service.h"
 #include "ctl/show/output.h"
 #include "ctl/spec/content_trust.h"
+#include "ctl/watch/watch.h"
 
-enum { SHORT_DIGITS = 12 };
+enum { SHORT_DIGITS = 12, PAUSE_MS = 200, WAIT_S = 120 };
 
 /* ---- ls ---- */
 
@@ -101,6 +104,87 @@ static int image_ls(struct ctl *c)
     for (size_t i = 0; i < all.image_count; i++)
         (void)json_array_append_new(rows, row(c, &all, &nodes, i));
     return output_rows(c, &listing, rows);
+}
+
+/* ---- outdated ---- */
+
+static const struct column outdated_columns[] = {
+    { "Name", "SERVICE" },
+    { "Image", "IMAGE" },
+    { "Status", "STATUS" },
+    { "Note", "NOTE" },
+    { "Command", "COMMAND" },
+    { "Newest", "NEWEST" },
+    { 0 },
+};
+static const struct listing outdated_listing = {
+    .columns = outdated_columns,
+    .table = "{{.Name}}\t{{.Image}}\t{{.Status}}\t{{.Command}}",
+    .raw = "name: {{.Name}}\nimage: {{.Image}}\nstatus: {{.Status}}\ncommand: {{.Command}}\n",
+};
+
+static int await_registries(struct watch *w, struct context *scratch, struct err *e)
+{
+    ProtobufCMessage *answer = NULL;
+    int rc = context_send(scratch, METHOD(IMAGE_OUTDATED), w->ctx, &answer, e);
+    const Skep__ImageOutdatedResponse *list = (const Skep__ImageOutdatedResponse *)answer;
+
+    ((Skep__ImageOutdatedRequest *)w->ctx)->refresh &= rc < 0;
+    w->done = rc == 0;
+    for (size_t i = 0; w->done && i < list->n_services; i++)
+        w->done = !list->services[i]->pending;
+    return rc;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return text_compare_natural((*(Skep__ImageStatus *const *)a)->service,
+                                (*(Skep__ImageStatus *const *)b)->service);
+}
+
+static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
+{
+    static const char *const states[] = { "not known", "up to date", "outdated",
+                                          "tag gone",  "pinned",     "built" };
+    json_t *rows = json_array();
+
+    if (list->n_services > 0)
+        qsort(list->services, list->n_services, sizeof(Skep__ImageStatus *), compare_names);
+    for (size_t i = 0; i < list->n_services; i++) {
+        const Skep__ImageStatus *s = list->services[i];
+
+        if (s->note[0] != '\0' && !flags_given(c->flags, "format"))
+            (void)fprintf(c->err, "%s: %s\n", s->service, s->note);
+        if (!flags_bool(c->flags, "all") && s->note[0] == '\0' && s->command[0] == '\0' &&
+            s->state != SKEP__IMAGE_STATUS__STATE__GONE)
+            continue;
+        (void)json_array_append_new(
+            rows, json_pack("{ss ss% ss ss ss ss}", "Name", s->service, "Image", s->image,
+                            strcspn(s->image, "@"), "Status",
+                            states[(size_t)s->state < ARRAY_LEN(states) ? s->state : 0], "Note",
+                            s->note, "Command", s->command, "Newest", s->newest));
+    }
+    return output_rows(c, &outdated_listing, rows);
+}
+
+static int image_outdated(struct ctl *c)
+{
+    Skep__ImageOutdatedRequest body = SKEP__IMAGE_OUTDATED_REQUEST__INIT;
+    struct watch w = { .look = await_registries, .ctx = &body, .pause_ms = PAUSE_MS };
+    ProtobufCMessage *answer = NULL;
+    struct err e = { 0 };
+
+    if (ctl_client(c) == NULL)
+        return CMD_EXIT_FAILED;
+    body.refresh = flags_bool(c->flags, "refresh");
+    w.deadline_ms = watch_deadline(client_now_ms(c->client), WAIT_S * TEXT_NS_PER_S);
+    int rc = cluster_need_level(ctl_context(c), LEVEL_8, "image outdated", &e);
+
+    if (rc == 0)
+        rc = watch_run(ctl_context(c), &w, &e, "the registries");
+    if (rc >= 0)
+        rc = context_send(ctl_context(c), METHOD(IMAGE_OUTDATED), &body.base, &answer, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : print_outdated(c, (Skep__ImageOutdatedResponse *)answer);
 }
 
 /* ---- push ---- */
@@ -201,6 +285,14 @@ const struct cmd command_image_ls = {
     OPTIONS(FLAG_FORMAT(""),
             BOOL("no-trunc", 0, "Do not truncate the output"),
             BOOL("quiet", 'q', "Only display the references that services use")),
+};
+
+const struct cmd command_image_outdated = {
+    .name = "image outdated", .run = image_outdated,
+    .summary = "List the services whose tag has a newer image, or for which that is not known",
+    .details = "It deploys nothing. Run a printed compose command in its project's folder.",
+    OPTIONS(BOOL("all", 'a', "Also list the services that need nothing"), FLAG_FORMAT(""),
+            BOOL("refresh", 0, "Do not reuse answers of the last 15 minutes (only for admins)")),
 };
 
 const struct cmd command_image_push = {

@@ -49,6 +49,7 @@ static int parse_feature_level(const char *text, uint32_t *ret, struct err *e)
     return 0;
 }
 
+#define NOTICE(name) SKEP__CLUSTER_SPEC__IMAGE_NOTICE__IMAGE_NOTICE_##name
 /* The settings that init and update share; what was not given stays as it is in s. */
 static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *e)
 {
@@ -70,6 +71,11 @@ static int apply_cluster_flags(struct ctl *c, Skep__ClusterSpec *s, struct err *
     if (flags_given(c->flags, "heal-hosts"))
         s->healing = flags_bool(c->flags, "heal-hosts") ? SKEP__CLUSTER_SPEC__HEALING__HEALING_ON
                                                         : SKEP__CLUSTER_SPEC__HEALING__HEALING_OFF;
+    if (flags_exists(c->flags, "image-notice") && flags_given(c->flags, "image-notice")) {
+        if (cluster_need_level(ctl_context(c), LEVEL_8, "--image-notice", e) < 0)
+            return -e->code;
+        s->image_notice = flags_bool(c->flags, "image-notice") ? NOTICE(ON) : NOTICE(OFF);
+    }
     if (flags_given(c->flags, "fast-failover"))
         s->no_fast_failover = !flags_bool(c->flags, "fast-failover");
     if (flags_given(c->flags, "volume-policy") &&
@@ -693,6 +699,7 @@ static const struct flag update_flags[] = {
     FLAG_HEAL_HOSTS,
     BOOL("https-proxy-protocol", 0, "Expect the PROXY protocol from the trusted proxies, instead of headers"),
     LIST("https-trusted-proxy", 0, "subnet", "Outer proxies that may state a client's address; replaces the list (\"\" for none)", NULL),
+    BOOL("image-notice", 0, "Check the services' tags weekly, and report newer images as a notice"),
     STR("log-driver", 0, NULL, NULL, "Default logging driver for tasks of services that name none (\"\" for none)", NULL),
     STR("log-limit", 0, "SIZE|none", NULL, "Size of a new container's log, unless its service or engine has a setting (250MB in new clusters)", "none"),
     LIST("log-opt", 0, NULL, "Options of the default logging driver (\"\" for none)", NULL),

@@ -12,34 +12,17 @@
 #define IMAGE "task.container.image"
 #define OFFICIAL_IMAGES "docker.io/library"
 
-/* Returns REGISTRY/PATH for an image, without its tag and digest. A final slash stays. */
-static char *repository_of(struct arena *a, const char *image)
-{
-    char registry[REGISTRY_NAME_BYTES_MAX];
-    size_t first = strcspn(image, "/");
-    bool has_host = image[first] == '/' &&
-                    (strcspn(image, ".:") < first || strncmp(image, "localhost/", first + 1) == 0);
-    const char *path = has_host ? image + first + 1 : image;
-
-    registry_name_of_image(image, registry);
-    bool official =
-        strcmp(registry, "docker.io") == 0 && path[0] != '\0' && strchr(path, '/') == NULL;
-
-    return arena_printf(a, "%s/%.*s", official ? OFFICIAL_IMAGES : registry,
-                        (int)strcspn(path, ":@"), path);
-}
-
 /* A grant covers its repository and those below it. */
 bool access_has_repository(const Skep__Grants *grants, const char *image)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const char *repository = repository_of(&a, image);
+    const char *repository = registry_name_repository(&a, image);
 
     for (size_t i = 0; i < grants->n_repositories; i++) {
         const char *grant = grants->repositories[i];
-        const char *folder = repository_of(&a, arena_printf(&a, "%s/", grant));
+        const char *folder = registry_name_repository(&a, arena_printf(&a, "%s/", grant));
 
-        if (strcmp(repository, repository_of(&a, grant)) == 0 ||
+        if (strcmp(repository, registry_name_repository(&a, grant)) == 0 ||
             (folder[strlen(folder) - 1] == '/' && text_begins(repository, folder)))
             return true;
     }
@@ -50,7 +33,7 @@ static bool same_repository(const char *image, const char *other)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
-    return strcmp(repository_of(&a, image), repository_of(&a, other)) == 0;
+    return strcmp(registry_name_repository(&a, image), registry_name_repository(&a, other)) == 0;
 }
 
 static bool same_digest(const char *image, const char *other)
@@ -120,7 +103,7 @@ static int check_owner(const struct scope *c, const char *image, bool renamed, s
     if (!foreign)
         return 0;
     if (wanted != NULL)
-        scope_lack(c, GRANT_REPOSITORY, repository_of(c->arena, wanted));
+        scope_lack(c, GRANT_REPOSITORY, registry_name_repository(c->arena, wanted));
     return err_set(e, ERR_PERMISSION,
                    IMAGE ": %.*s does not belong to this stack; build it, or have an admin grant "
                          "its repository with 'ctl user update'",
@@ -144,7 +127,7 @@ int scope_check_image(const struct scope *c, const Skep__ServiceSpec *spec, stru
     if (c->old != NULL && strcmp(image_of_spec(c->old), image) == 0)
         return 0;
     const struct image_history history = find_history(c, image);
-    const char *repository = repository_of(c->arena, image);
+    const char *repository = registry_name_repository(c->arena, image);
     int rc = history.own ? 0 : check_owner(c, image, history.renamed, e);
 
     if (rc < 0 || image_name_is_cluster(image) || text_begins(repository, OFFICIAL_IMAGES "/") ||

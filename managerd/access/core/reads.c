@@ -292,7 +292,8 @@ static bool may_follow(const struct access_call *call, const Skep__Problem *p)
     if (p->remedy != NULL)
         return access_check_role(call->who, p->remedy->method, NULL) == 0;
     return p->command[0] == '\0' || text_begins(p->command, "ctl why ") ||
-           text_begins(p->command, "ctl service logs ") || text_begins(p->command, "ctl route ls");
+           text_begins(p->command, "ctl service logs ") ||
+           text_begins(p->command, "ctl route ls") || text_begins(p->command, "ctl image outdated");
 }
 
 #define ASK_ADMIN "Ask an admin, who gets the command from 'ctl status'."
@@ -399,6 +400,12 @@ static void limit_versions(const struct access_call *call, void *answer)
         KEEP(list->versions[i], users, shows_id(call, KIND(SERVICE), item->service_id));
 }
 
+static void limit_images(const struct access_call *call, void *answer)
+{
+    KEEP((Skep__ImageOutdatedResponse *)answer, services,
+         shows_id(call, KIND(SERVICE), item->service_id));
+}
+
 static const struct {
     const ProtobufCMessageDescriptor *type;
     unsigned roles;
@@ -411,6 +418,7 @@ static const struct {
     { &skep__route_list_response__descriptor, ACCESS_DEPLOYER, limit_routes },
     { &skep__logs_read_response__descriptor, ACCESS_DEPLOYER, limit_logs },
     { &skep__file_version_list_response__descriptor, ACCESS_DEPLOYER, limit_versions },
+    { &skep__image_outdated_response__descriptor, ACCESS_DEPLOYER, limit_images },
 };
 
 const ProtobufCMessage *access_answer_view(const struct access_call *call,

@@ -111,6 +111,8 @@ static int change_spec(const struct control_env *env, const Skep__ClusterSpec *g
         cluster->spec->healing = old->healing;
     else if (given->healing != SKEP__CLUSTER_SPEC__HEALING__HEALING_OFF)
         cluster->spec->healing = SKEP__CLUSTER_SPEC__HEALING__HEALING_UNSET;
+    if (given->image_notice == SKEP__CLUSTER_SPEC__IMAGE_NOTICE__IMAGE_NOTICE_UNSET) /* likewise */
+        cluster->spec->image_notice = old->image_notice;
     uint32_t level = level_of_cluster(env->core->store), max = cluster->spec->feature_level_max;
 
     if (max != 0 && max < level)

@@ -130,10 +130,10 @@ static struct outbox_entry *find_entry(const struct outbox *o, const Skep__Probl
     return NULL;
 }
 
-/* One code covers all faults of a host. */
+/* One code covers all faults of a host. The cause of an outdated image changes every week. */
 static bool has_new_cause(const Skep__Problem *told, const Skep__Problem *p)
 {
-    return strcmp(p->code, "node-unfit") == 0 &&
+    return (strcmp(p->code, "node-unfit") == 0 || strcmp(p->code, "image-outdated") == 0) &&
            (told->cause[0] != '\0' ? strcmp(told->cause, p->cause) != 0
                                    : !legacy_same_fault(told->detail, p->detail));
 }

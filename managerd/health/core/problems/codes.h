@@ -99,7 +99,8 @@
     X(MIRROR_FULL_SOON, "mirror-full-soon", "mirror", NOTICE)                                      \
     X(NODE_MEMORY_SHORT, "node-memory-short", "node", NOTICE)                                      \
     X(NODE_REBOOT_PENDING, "node-reboot-pending", "node", NOTICE)                                  \
-    X(DNS_ZONE_FULL, "dns-zone-full", "cluster", NOTICE)
+    X(DNS_ZONE_FULL, "dns-zone-full", "cluster", NOTICE)                                           \
+    X(IMAGE_OUTDATED, "image-outdated", "service", NOTICE)
 
 #define PROBLEM_CONSTANT(constant, name, kind, severity) PROBLEM_##constant,
 enum problem_code { PROBLEM_CODES(PROBLEM_CONSTANT) PROBLEM_CODE_COUNT };

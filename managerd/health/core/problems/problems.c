@@ -41,6 +41,7 @@ static const struct source {
     { SKEP__KIND__KIND_BACKUP_RUN, find_in_restore },
     { SKEP__KIND__KIND_CLUSTER, find_in_outlooks },
     { SKEP__KIND__KIND_NODE, find_in_updates },
+    { SKEP__KIND__KIND_SERVICE, find_in_image },
 };
 
 void problems_deinit(struct problems *p)

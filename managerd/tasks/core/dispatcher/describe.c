@@ -176,6 +176,10 @@ Skep__NodeDescription *describe_node(struct dispatcher *d, const struct core_env
         now->floating = NULL;
         now->proxy_fails = false;
     }
+    if (level_of_cluster(env->store) < LEVEL_8 && now->engine != NULL) {
+        now->engine = arena_dup(a, now->engine, sizeof(*now->engine));
+        now->engine->n_insecure_registries = 0;
+    }
     if (problem != NULL) {
         now->network = arena_dup(a, now->network, sizeof(*now->network));
         now->network->data_path_address = (char *)(uintptr_t)claimed(old->description);

@@ -28,6 +28,7 @@ static struct world {
     bool down, frozen, critical;
     unsigned criticals;
     const char *fault, *cause; /* make the subjects unfit nodes */
+    const char *week;          /* makes them outdated services */
     uint32_t level;
     unsigned messages, writes, dropped, starts[SUBJECTS], ends[SUBJECTS];
 } w;
@@ -85,6 +86,10 @@ static void observe(struct arena *a)
             p->detail = arena_printf(a, "%s. It is %u.", w.fault, (unsigned)w.now_ms);
             p->cause = (char *)w.cause;
         }
+        if (w.week != NULL) {
+            p->code = (char *)"image-outdated";
+            p->cause = (char *)w.week;
+        }
         if (((w.open & ~w.unchecked) >> i & 1) != 0)
             open[list.n_open++] = p;
     }
@@ -137,6 +142,18 @@ TEST(short_problems_are_not_sent)
         pass(90, 0);
     }
     ck_assert_uint_eq(w.messages + w.writes, 0);
+}
+
+TEST(outdated_image_is_sent_once_a_week)
+{
+    w.week = "week-1";
+    pass(600, 1);
+    elect();
+    pass(600, 1);
+    ck_assert_uint_eq(w.starts[0], 1);
+    w.week = "week-2";
+    pass(600, 1);
+    ck_assert_uint_eq(w.starts[0], 2);
 }
 
 /* Level 7 stores no cause, so a new leader has only the words. */

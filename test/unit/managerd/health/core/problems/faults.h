@@ -41,6 +41,12 @@
     "spec.task.container.mounts[0].source=/srv/pg spec.task.container.mounts[0].target=/d"
 #define DISK "nodes[1].disk.size_bytes=1000 nodes[1].disk.free_bytes=149"
 #define FILLS "nodes[0].forecasts[0].filling=true nodes[0].forecasts[0]."
+#define DIGEST "sha256:0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a"
+#define TAGGED "spec.task.container.image=app:1@" DIGEST
+#define MOVED                                                                                      \
+    "tag_checks[0].tag=docker.io/library/app:1 tag_checks[0].architectures[0]=amd64 "              \
+    "tag_checks[0].changes[0].digest=" DIGEST " tag_checks[0].changes[0].architectures[0]="
+#define NOTICE_ON " spec.image_notice=IMAGE_NOTICE_ON"
 #define RESTORE "type=RESTORE steps[0].service_ids[0]=s1 "
 #define RECOVERY                                                                                   \
     "type=RECOVERY error=oops ended_at=999h30m steps[0].action=FETCH steps[0].state=FAILED "       \
@@ -330,6 +336,11 @@ static const struct row {
     { "own-certificate-expiring:web!", .service = OWN, .own_left_ns = -HOUR_NS },
     { "; node-reboot-pending:m2", .node = "description.reboot_needed_since=900h" },
     { "node-down:m2!", .node = DOWN "description.reboot_needed_since=900h" },
+    { "; image-outdated:web", .service = TAGGED, .cluster = MOVED "amd64" NOTICE_ON },
+    { "; image-outdated:web", .service = TAGGED,
+      .cluster = MOVED "amd64 tag_checks[0].error=down" NOTICE_ON },
+    { "", .service = TAGGED, .cluster = MOVED "arm64" NOTICE_ON },
+    { "", .service = TAGGED, .cluster = MOVED "amd64" },
     { "; node-memory-short:m1", .health = "nodes[0].usage.memory_short=true" },
     { "; node-disk-filling:m1", .health = FILLS "folder=/var" },
     { "", .health = "nodes[0].forecasts[0].bytes_per_day=1" },
