@@ -3,8 +3,9 @@
 #define SKEP_COMMON_MODEL_HOST_SHUTDOWN_H
 
 enum {
-    HOST_HANDOVER_MS = 30 * 1000, /* for so long, its tasks may wait for their replacements */
-    HOST_REBOOT_MS = 120 * 1000,  /* an ordinary reboot takes no longer */
+    HOST_HANDOVER_MS = 30 * 1000,   /* for so long, its tasks may wait for their replacements */
+    HOST_REBOOT_MS = 120 * 1000,    /* an ordinary reboot takes no longer */
+    HOST_PATCH_MS = 15 * 60 * 1000, /* a reboot by `cluster patch` may take so long */
 };
 
 #endif

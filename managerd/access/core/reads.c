@@ -228,6 +228,7 @@ const Skep__Cluster *access_cluster_view(const struct access *who, struct arena 
     view->feature_level = cluster->feature_level;
     view->n_floating = cluster->n_floating;
     view->floating = cluster->floating;
+    view->patch_turn = who->role == ACCESS_VIEWER ? cluster->patch_turn : NULL;
     /* Clients look here to learn whether the cluster can pull an image. */
     view->registry_logins =
         arena_array(a, cluster->n_registry_logins + 1, sizeof(Skep__RegistryLogin *));

@@ -5,6 +5,7 @@
 #include "managerd/access/core/control_user.h"
 #include "managerd/cluster/core/control_floating.h"
 #include "managerd/model/control.h"
+#include "managerd/model/patch_turn.h"
 #include "managerd/model/validation/validate.h"
 #include "managerd/requests/core/https.h"
 #include "managerd/requests/core/network.h"
@@ -12,6 +13,7 @@
 #include "managerd/store/levels.h"
 
 enum { BINDING_ID_BYTES_MAX = 256, BINDING_KEY_BYTES_MIN = 16, BINDING_KEY_BYTES_MAX = 1024 };
+enum { PATCH_TURN_BYTES_MAX = 32 << 10 };
 
 /* Autolock went on or off, or another key is wanted. */
 static int change_unlock_key(const struct control_env *env, const Skep__Cluster *old, bool rotate,
@@ -122,6 +124,30 @@ static int change_spec(const struct control_env *env, const Skep__ClusterSpec *g
     return 0;
 }
 
+/* Neither request fails because of another run. Its caller learns the present turn from the answer.
+ */
+static int change_patch_turn(const struct control_env *env, const Skep__ClusterUpdateRequest *req,
+                             Skep__Cluster *cluster, struct err *e)
+{
+    const Skep__PatchTurn *given = req->begin_patch_turn, *turn = patch_turn_of(env->core->store);
+
+    if (turn == NULL || strcmp(turn->id, req->end_patch_turn) == 0)
+        cluster->patch_turn = NULL;
+    if (given == NULL || cluster->patch_turn != NULL)
+        return 0;
+    if (store_node(env->core->store, given->node_id) == NULL)
+        return err_set(e, ERR_NOT_FOUND, "node %.64s not found", given->node_id);
+    if (protobuf_c_message_get_packed_size(&given->base) > PATCH_TURN_BYTES_MAX)
+        return err_set(e, ERR_PRECONDITION,
+                       "the cluster has too many problems to be patched; see 'ctl status'");
+    cluster->patch_turn = MESSAGE_NEW(env->arena, patch_turn);
+    cluster->patch_turn->id = arena_strdup(env->arena, id_from_prng(env->core->prng).s);
+    cluster->patch_turn->node_id = given->node_id;
+    cluster->patch_turn->known_faults = given->known_faults;
+    cluster->patch_turn->n_known_faults = given->n_known_faults;
+    return 0;
+}
+
 int control_cluster_update(const struct control_env *env, const ProtobufCMessage *request,
                            struct store_tx *tx, struct control_subject *subject, struct err *e)
 {
@@ -156,6 +182,8 @@ int control_cluster_update(const struct control_env *env, const ProtobufCMessage
         rc = check_external_cas(&cluster, e);
     if (rc == 0 && req->acme_binding != NULL)
         rc = change_binding(env, req->acme_binding, &cluster, e);
+    if (rc == 0)
+        rc = change_patch_turn(env, req, &cluster, e);
     if (rc == 0)
         rc = https_check_cluster(env, &cluster, e);
     if (rc == 0)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/model/host_shutdown.h"
+#include "managerd/model/patch_turn.h"
 #include "common/model/node.h"
 #include "common/text.h"
 #include "managerd/model/discard.h"
@@ -258,7 +259,9 @@ static uint64_t failover_delay_ms(const struct plan *p)
         longest_ns = MAX(longest_ns, p->services[i]->spec->volume_failover_after);
     if (p->env->no_scheduled_runs)
         return MOVER_PLANNED_FAILOVER_MS;
-    return longest_ns > 0 ? (uint64_t)(longest_ns / NS_PER_MS) : HOST_REBOOT_MS;
+    return patch_turn_wait_ms(p->env->store,
+                              store_node(p->env->store, p->volumes[0]->holder->node_id),
+                              longest_ns > 0 ? (uint64_t)(longest_ns / NS_PER_MS) : HOST_REBOOT_MS);
 }
 
 /* Only an operator may give up more writes than the standby interval led them to expect. */

@@ -7,6 +7,7 @@
 
 #include "common/model/deleted_data.h"
 #include "common/model/host_shutdown.h"
+#include "managerd/model/patch_turn.h"
 #include "common/model/title.h"
 #include "managerd/model/anonymous.h"
 #include "managerd/model/database.h"
@@ -185,7 +186,8 @@ static bool expects_back(const struct planner *p, const struct want *w, const st
         return false;
     if (node_is_shutting_down(node))
         return true;
-    int64_t left_ms = HOST_REBOOT_MS - (p->r->env->wall_ns - node->status->since) / 1000000;
+    int64_t left_ms = (int64_t)patch_turn_wait_ms(p->r->env->store, node, HOST_REBOOT_MS) -
+                      (p->r->env->wall_ns - node->status->since) / 1000000;
 
     if (left_ms > 0)
         retry_in(p, (uint64_t)left_ms);

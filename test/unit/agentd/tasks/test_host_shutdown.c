@@ -3,6 +3,7 @@
 
 #include "agentd/tasks/core/shutdown.h"
 #include "common/model/host_shutdown.h"
+#include "managerd/requests/core/requests.h"
 
 /* ---- the leader ---- */
 
@@ -96,6 +97,35 @@ TEST(data_with_the_default_policy_fresh_waits_out_a_reboot_but_a_cache_does_not)
     ck_assert_uint_eq(running("files", ""), 0);
     world_run_ms(w, 10000);
     ck_assert_uint_eq(running("files", ""), 2);
+}
+
+static void begin_patch_turn(const char *node)
+{
+    Skep__ClusterUpdateRequest request = SKEP__CLUSTER_UPDATE_REQUEST__INIT;
+    Skep__PatchTurn turn = SKEP__PATCH_TURN__INIT;
+
+    turn.node_id = (char *)node;
+    request.begin_patch_turn = &turn;
+    ck_assert_int_eq(world_change(w, control_cluster_update, &request.base), 0);
+}
+
+/* Only an orderly shutdown in the host's own turn is waited for longer. */
+TEST_LOOP(a_slow_reboot_by_cluster_patch_gives_up_no_data, 0, 3)
+{
+    create("files", "replicated.replicas=2" DATA "files");
+    create("db", "volume_standby=5s" FAILOVER DATA "data");
+    run_ms(20000);
+    begin_patch_turn(_i == 1 ? "n1" : "n0");
+    if (_i != 2)
+        announce("n0");
+    world_run_ms(w, 5000);
+    lose("n0");
+    (void)disks_run_ms(d, HOST_PATCH_MS - 10000);
+    ck_assert_uint_eq(running("files", "") - running("files", "n0"), _i == 0 ? 0 : 2);
+    ck_assert_uint_eq(running("db", "") - running("db", "n0"), _i == 0 ? 0 : 1);
+    (void)disks_run_ms(d, 60000);
+    ck_assert_uint_eq(running("files", "") - running("files", "n0"), 2);
+    ck_assert_uint_eq(running("db", "") - running("db", "n0"), 1);
 }
 
 TEST_LOOP(reboots_during_drains_and_refreshes_lose_no_write, 0, 10)
