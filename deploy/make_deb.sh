@@ -82,6 +82,10 @@ linux)
 *) needs="$needs, tzdata-legacy" ;;
 esac
 for script in preinst postinst prerm postrm; do install -D -m 0755 "deploy/deb_$script.sh" "$work/skep/DEBIAN/$script"; done
+for unit in skep-managerd skep-proxy; do
+    install -D -m 0755 deploy/needrestart/$unit.sh "$work/skep/etc/needrestart/restart.d/$unit.service"
+    echo /etc/needrestart/restart.d/$unit.service
+done >"$work/skep/DEBIAN/conffiles"
 # drbd-utils is only suggested, because it recommends a mail server, which apt would then install on every host.
 pack skep <<CONTROL
 Depends: $needs, nftables, iproute2, rsync, tzdata
