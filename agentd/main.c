@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "agentd/agent.h"
+#include "agentd/checks/checks.h"
 #include "common/flags.h"
 #include "common/model/host_access.h"
 #include "common/identity/join_flags.h"
@@ -143,6 +144,10 @@ static const struct flag table[] = {
       .kind = FLAG_DURATION,
       .help = "For tests: the time that a forecast takes for an hour, from 1s to 1h",
       .default_text = "1h",
+      .hidden = true },
+    { .name = "check-reboot",
+      .kind = FLAG_BOOL,
+      .help = "Print whether this host needs a reboot, and exit",
       .hidden = true },
     { .name = "generate-man",
       .kind = FLAG_BOOL,
@@ -559,6 +564,8 @@ int main(int argc, char **argv)
         print_help();
     } else if (rc == 0 && flags_bool(f, "generate-man")) {
         print_man();
+    } else if (rc == 0 && flags_bool(f, "check-reboot")) {
+        checks_print_reboot(stdout);
     } else if (rc == 0 && flags_bool(f, "version")) {
         printf("agentd version %s\n", SKEP_VERSION);
     } else {

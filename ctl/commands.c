@@ -13,7 +13,7 @@
         X(swarm_unlock_key) X(swarm_update) X(swarm_ca) \
     X(backup_configure) X(backup_run) X(backup_ls) X(backup_check) X(backup_restore) X(backup_accept) X(backup_rm) \
         X(backup_files) X(backup_fetch) X(backup_drill) X(backup_export) X(backup_import) X(backup_export_state) \
-    X(cluster_create) X(cluster_add) X(cluster_remove) X(cluster_update) X(cluster_upgrade) \
+    X(cluster_create) X(cluster_add) X(cluster_remove) X(cluster_update) X(cluster_upgrade) X(cluster_patch) \
     X(context_create) X(context_ls) X(context_inspect) X(context_use) X(context_rm) X(dial_stdio) \
     X(dns_configure) \
     X(image_ls) X(image_outdated) X(image_push) X(image_prune) \
@@ -64,7 +64,7 @@ const struct cmd command_generate_man = {
 
 static const struct cmd_group groups[] = {
     { "backup", "Manage the backups of the cluster and its data" },
-    { "cluster", "Create, configure and upgrade the cluster" },
+    { "cluster", "Create, configure, upgrade and patch the cluster" },
     { "compose", "Run Compose projects on the cluster" },
     { "config", "Manage Swarm configs" },
     { "context", "Manage the saved addresses of clusters" },

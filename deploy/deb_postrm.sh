@@ -14,5 +14,5 @@ if [ "$1" = remove ] || [ "$1" = purge ]; then
     stays "$engine/volumes/.skep-copies" "copies of volumes"
     stays "$engine/skep-mirrors" "the disks of mirrors"
 fi
-[ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf /var/lib/skep-ui
+[ "$1" != purge ] || rm -rf /etc/systemd/system/skep-metrics.socket.d/10-port.conf /var/lib/skep-ui /var/lib/skep-patch
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

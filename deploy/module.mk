@@ -31,7 +31,7 @@ uninstall:
 	    $(addprefix "$(DESTDIR)$(SHARE)"/,bash-completion/completions/ctl zsh/site-functions/_ctl fish/vendor_completions.d/ctl.fish)
 	rm -f $(addprefix "$(DESTDIR)$(LIBEXECDIR)"/,$(notdir $(GATE) $(API) $(TAR) $(FLOATING))) \
 	    $(addprefix "$(DESTDIR)$(SHARE)"/skep/,source.tar.gz x-skep.schema.json)
-	rm -rf $(addprefix "$(DESTDIR)$(SHARE)"/skep/ansible/,skep.yml remove.yml hosts.example.ini become_plugins callback_plugins roles/skep)
+	rm -rf $(addprefix "$(DESTDIR)$(SHARE)"/skep/ansible/,skep.yml remove.yml patch.yml hosts.example.ini become_plugins callback_plugins roles/skep)
 	rmdir "$(DESTDIR)$(LIBEXECDIR)" $(addprefix "$(DESTDIR)$(SHARE)"/,skep/ansible/roles skep/ansible skep) 2>/dev/null || :
 	grep -lsZ '^\.TH .* "Skep manual"$$' "$(DESTDIR)$(SHARE)"/man/man1/ctl*.1 "$(DESTDIR)$(SHARE)"/man/man8/*d.8 | xargs -0r rm
 

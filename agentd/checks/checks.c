@@ -3,12 +3,15 @@
 #include "agentd/checks/internal.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 
+#include "agentd/checks/checks.h"
 #include "agentd/https/routes.h"
 #include "agentd/images/space/images.h"
+#include "agentd/mirrors/mirrors.h"
 #include "agentd/session/description.h"
 #include "agentd/session/link/link.h"
 #include "agentd/tasks/tasks.h"
@@ -92,18 +95,33 @@ static void find_vanished(struct agent *ag, bool engine_is_silent, uint64_t now_
     }
 }
 
-static void check_reboot(void *ctx, struct job *job)
+static struct reboot_need find_reboot_need(void)
 {
     struct utsname host = {};
     struct stat pids = {};
     struct boot b = { .root = "", .now_ns = clock_wall_ns() };
 
-    (void)job; /* it is short, unless it cannot be canceled */
     b.booted_ns = b.now_ns - (int64_t)clock_now_ms() * TEXT_NS_PER_MS;
     if (uname(&host) == 0 && stat("/proc/self/ns/pid", &pids) == 0 &&
         pids.st_ino == HOST_PID_NAMESPACE)
         b.release = host.release;
-    ((struct reboot_check *)ctx)->need = reboot_find_need(&b);
+    return reboot_find_need(&b);
+}
+
+void checks_print_reboot(FILE *out)
+{
+    const struct reboot_need need = find_reboot_need();
+    CLEANUP_FREE char *loss = next_kernel_loss();
+    json_auto_t *o = json_pack("{sbssss}", "Needed", need.since_ns != 0, "Reason", need.reason,
+                               "LosesMirrors", loss);
+
+    (void)json_dumpf(o, out, 0);
+}
+
+static void check_reboot(void *ctx, struct job *job)
+{
+    (void)job; /* it is short, unless it cannot be canceled */
+    ((struct reboot_check *)ctx)->need = find_reboot_need();
 }
 
 static void on_reboot_checked(void *ctx)

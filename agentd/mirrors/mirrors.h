@@ -82,5 +82,7 @@ dev_t counters_host_device(const char *folder);
 /* Returns the release with the flavour of `release` that the system below root would boot, to be
  * freed, or NULL. It may block. Any thread. */
 char *next_kernel_like(const char *root, const char *release);
+/* Returns "", or why this host, which has DRBD now, may lack it after a reboot; to be freed. */
+char *next_kernel_loss(void);
 
 #endif

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/folder.h"
@@ -99,4 +100,15 @@ void next_kernel_check(struct next_kernel *k, const char *root)
                      "Its next kernel, %s, has DRBD %.*s instead of 8.4. Remove the package "
                      "drbd-dkms there if it is installed; otherwise boot a kernel that has 8.4",
                      release, (int)strcspn(version, "\n"), version);
+}
+
+char *next_kernel_loss(void)
+{
+    CLEANUP_FREE char *release = find_release("/", NULL, &(struct stat){});
+    struct next_kernel k = {};
+
+    if (release == NULL || access("/proc/drbd", F_OK) < 0)
+        return xstrdup("");
+    next_kernel_check(&k, "/");
+    return xstrdup(k.index_inode != 0 ? k.lack : "modinfo could not examine its next kernel");
 }

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "ctl/cmd/cmd.h"
+#include "ctl/cmd/service/service.h"
 #include "ctl/json/json_rebalance.h"
 #include "ctl/ops/rebalance.h"
 #include "ctl/watch/watch.h"
@@ -25,7 +25,7 @@ struct follower {
 static void say(const struct follower *f, const char *text)
 {
     report_progress(f->c, f->service, text);
-    if (flags_bool(f->c->flags, "quiet"))
+    if (cmd_lists(f->c->cmd, "quiet") && flags_bool(f->c->flags, "quiet"))
         return;
     (void)fprintf(f->c->out, "%s: %s\n", service_name(f->service), text);
 }
@@ -153,6 +153,17 @@ static int follow_all(struct ctl *c, const struct rebalance_order *o)
         }
     }
     return status;
+}
+
+int services_rebalance_all(struct ctl *c)
+{
+    struct rebalance_order o = { .by_load = true };
+    struct err e = { 0 };
+    int rc = rebalance_all(ctl_context(c), &o, &e);
+
+    if (rc == 0)
+        rc = rebalance_send(ctl_context(c), &o, &e);
+    return rc < 0 ? ctl_error(c, rc, &e) : follow_all(c, &o);
 }
 
 /* ---- the dry run ---- */

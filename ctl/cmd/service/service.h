@@ -6,5 +6,7 @@
 
 /* Prints services as `service ls` does. Returns the exit status. */
 int services_print(struct ctl *c, const struct objects *list);
+/* Does what `service rebalance` does without arguments. Returns the exit status. */
+int services_rebalance_all(struct ctl *c);
 
 #endif

@@ -5,11 +5,13 @@ The argument `step` is one of:
   prepare  Installs `engine` unless the host has a Docker Engine, and those of `optional` that it can.
   install  Installs Skep's package from `file`, which is a copy of `origin`.
   build    Builds Skep's package from the source archive `file`, and reports its path as `package`.
+  upgrade  Installs the system's updates, unless skep_reboot.py has written the `record` of this turn.
 """
 import fcntl
 import os
 import re
 import shutil
+import signal
 import subprocess
 import time
 from contextlib import suppress
@@ -21,6 +23,15 @@ from ansible.module_utils.basic import AnsibleModule  # type: ignore
 LOCK_SECONDS = 600
 ENVIRONMENT = {"LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive", "NEEDRESTART_SUSPEND": "1",
                "SKEP_NO_RESTART": "1"}
+POLICY_PATH = Path("/usr/sbin/policy-rc.d")
+POLICY = """#!/bin/sh
+# During `ctl cluster patch`, no package may stop the containers or flush the firewall's rules.
+# An action in parentheses is for a disabled service, which would not start without this file either.
+for word; do
+    case ${SKEP_PATCH:+$word} in docker* | containerd* | drbd* | nftables* | netfilter-persistent*) exit 101 ;; esac
+    case $word in "("*) exit 101 ;; esac
+done
+"""
 
 
 class Failure(Exception):
@@ -59,6 +70,31 @@ def module_metapackages(packages: set[str]) -> set[str]:
     return {f"linux-{'image' if name.startswith('virtual') else 'modules'}-extra-{name}" for name in flavours}
 
 
+def outdated_services() -> list[str]:
+    """Returns the services whose main process runs a program or library that has been replaced."""
+    names = []
+    for block in run("systemctl", "show", "--property=Id,MainPID", "*.service").split("\n\n"):
+        unit = dict(re.findall(r"^(\w+)=(.*)", block, re.MULTILINE))
+        with suppress(OSError, KeyError):
+            maps = Path(f"/proc/{unit['MainPID']}/maps").read_text(errors="replace")
+            if re.search(r" r-xp [^/]*/(usr|lib|lib64|s?bin)/.* \(deleted\)$", maps, re.MULTILINE):
+                names.append(unit["Id"])
+    return sorted(names)
+
+
+def renew_services() -> None:
+    """Skep's own restart without harm to tasks or connections. For any other, the host asks for a reboot."""
+    names = outdated_services()
+    others = [name.removesuffix(".service") for name in names if not name.startswith("skep-")]
+    if os.path.exists("/run/reboot-required"):
+        return
+    if others:
+        Path("/run/reboot-required.pkgs").write_text("".join(name + "\n" for name in others))
+        Path("/run/reboot-required").write_text("*** System restart required ***\n")
+    elif names:
+        run("systemctl", "try-reload-or-restart", *names)
+
+
 class Packages:
     def __init__(self, module: Any) -> None:
         self.module = module
@@ -78,6 +114,9 @@ class Packages:
             self.attempt("apt-get", "-q", "update", "-o", "Acquire::Retries=0")
 
     def apt_install(self, *arguments: str) -> None:
+        self.apt("install", *arguments)
+
+    def apt(self, *arguments: str) -> None:
         self.changed = True
         if self.module.check_mode:
             return
@@ -90,7 +129,7 @@ class Packages:
             if "reinstreq" in run("sh", "-c", "dpkg-query -W -f '${Status}' skep || :"):
                 self.attempt("dpkg", "--unpack", "/var/cache/skep.deb")
             self.attempt(*apt, "--fix-broken", "install")
-        run(*apt, "install", *arguments)
+        run(*apt, *arguments)
 
     def add_missing(self, names: list[str]) -> None:
         missing = sorted(set(names) - set(installed_versions()))
@@ -173,6 +212,37 @@ class Packages:
                 else "uses the system's libraries"
             self.module.warn(f"{version} replaces {present}. It {libraries}.")
 
+    def upgrade_system(self, mirrors: bool) -> str:
+        """Removes no package, and keeps the configuration files that the user has edited."""
+        before = installed_versions()
+        # With an old index, the host would seem to be up to date.
+        run("apt-get", "-q", "update", "-o", "APT::Update::Error-Mode=any")
+        self.updated = True
+        with suppress(FileExistsError), POLICY_PATH.open("x") as policy:
+            os.fchmod(policy.fileno(), 0o755)
+            policy.write(POLICY)
+        try:
+            self.apt("upgrade", "--with-new-pkgs")
+            self.prepare_kernels(mirrors)
+        finally:
+            if POLICY_PATH.exists() and POLICY_PATH.read_bytes() == POLICY.encode():
+                POLICY_PATH.unlink()
+        renew_services()
+        kept = re.findall(r"^Inst (\S+) \[", run("apt-get", "-s", "--ignore-hold", "dist-upgrade"), re.MULTILINE)
+        if kept:
+            self.module.warn(f"These are on hold, or need the removal of another package: {', '.join(kept)}")
+        names = sorted(name for name, version in installed_versions().items() if before.get(name) != version)
+        listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
+        return f"Installed: {listed}" if names else "No update was installed."
+
+    def upgrade(self, record: Path, mirrors: bool) -> str:
+        """Goes on when the connection is lost. The next run then waits for the lock."""
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+        os.environ["SKEP_PATCH"] = "1"
+        record.parent.mkdir(exist_ok=True)
+        fcntl.flock(os.open(record.parent, os.O_RDONLY), fcntl.LOCK_EX)
+        return "An earlier run has installed the updates." if record.exists() else self.upgrade_system(mirrors)
+
     def build(self, archive: Path) -> str:
         """Keeps the tree until the build ends, so that make continues after an interruption."""
         tree = archive.parent / "tree"
@@ -198,13 +268,14 @@ class Packages:
 
 def main() -> None:
     module = AnsibleModule(supports_check_mode=True, argument_spec={
-        "step": {"required": True, "choices": ["prepare", "install", "build"]},
+        "step": {"required": True, "choices": ["prepare", "install", "build", "upgrade"]},
         "engine": {"type": "list", "elements": "str", "default": []},
         "optional": {"type": "list", "elements": "str", "default": []},
         "mirrors": {"type": "bool", "default": False},
         "new": {"type": "bool", "default": False},
         "file": {},
         "origin": {},
+        "record": {},
     })
     params, packages, result = module.params, Packages(module), {}
     os.umask(0o022)
@@ -215,6 +286,8 @@ def main() -> None:
                 packages.prepare_mirrors(params["new"])
         elif params["step"] == "install":
             packages.install(params["file"], params["origin"])
+        elif params["step"] == "upgrade" and not module.check_mode:
+            result["summary"] = packages.upgrade(Path(params["record"]), params["mirrors"])
         elif not module.check_mode:
             result["package"] = packages.build(Path(params["file"]))
     except (Failure, OSError) as failure:
