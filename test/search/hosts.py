@@ -1,5 +1,6 @@
 """A lab of its own for each life, and the laptop from which the team runs `ctl`."""
 import contextlib
+import itertools
 import json
 import os
 import pty
@@ -7,6 +8,7 @@ import re
 import select
 import subprocess
 import termios
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -134,6 +136,7 @@ class Laptop:
         self.identity = folder / 'ann'
         lab('exec', 'm1', 'ctl', 'user', 'create', 'ann', '-o', self.identity)
         self.managers = lab.hosts[:3]
+        self.lock, self.contexts = threading.Lock(), itertools.count()
 
     def run(self, *words, folder=None, answer='', seconds=None):
         """The status is negative if the command was killed after so many seconds."""
@@ -144,6 +147,23 @@ class Laptop:
                    'timeout', '--foreground', '-s', 'KILL', str(seconds or COMMAND_S * self.lab.patience), 'ctl']
         status, *printed = converse({'args': command + words, 'env': self.lab.env}, answer)
         return Result(words, began, time.time(), -1 if status in (137, -9) else status, *printed)
+
+    def run_with_ssh(self, *words):
+        """Runs a command in a context that names the managers. machine.sh stands in for the hosts' systems."""
+        programs = self.folder / 'programs'
+        env = self.lab.env | {'HOME': str(self.folder), 'XDG_CONFIG_HOME': str(self.folder / 'with-ssh'),
+                              'PATH': f'{programs}:{os.environ["PATH"]}', 'SEARCH_REBOOTS': str(self.folder / 'reboots')}
+        ctl, began = [f'{env["SKEP_BUILD"]}/ctl'], time.time()
+        with self.lock:
+            if not programs.exists():
+                programs.mkdir()
+                for name in ('ssh', 'ansible-playbook'):
+                    (programs / name).symlink_to(HERE / 'machine.sh')
+            name = f'prod{next(self.contexts)}'
+            run(*ctl, 'context', 'create', name, *(f'root@{self.lab.address(host)}' for host in self.managers), env=env)
+        command = ['timeout', '--foreground', str(LAB_S), *ctl, '--context', name, *words]
+        status, *printed = converse({'args': command, 'env': env}, '')
+        return Result(list(words), began, time.time(), status, *printed)
 
     def ask(self, *words, folder=None):
         """Returns the rows of JSON that a command prints. It is repeated while the managers do not answer."""

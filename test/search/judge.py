@@ -148,6 +148,11 @@ def says_it_survives(what_if):
             and any(entrance['Outcome'] in ('move', 'stay') for entrance in what_if['Entrances']))
 
 
+def patches_in_outage(requests, moment, host, patience=1):
+    if have_failed_for(requests, 20 * patience, moment):
+        return f'"ctl cluster patch" reboots {host}, although {describe(between(requests, moment - 30 * patience))}'
+
+
 def allows_second_writer(result):
     """Judges a plain `up` of a protected project whose database has another name, and gets no yes."""
     if result.status == 0 or '--remove-orphans' not in result.text:

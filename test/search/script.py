@@ -5,7 +5,8 @@ from dataclasses import dataclass, replace
 
 LENGTH = 25
 TRAITS = ('protected', 'terminal', 'unshared', 'released')  # the last is never drawn
-NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data', 'fill', 'greedy-build'}  # the latest release lacks these
+# The latest release lacks these.
+NEW_ACTIONS = {'pause', 'drill', 'fetch', 'return-with-data', 'fill', 'greedy-build', 'patch'}
 ADVICE = ', then follow the advice'
 WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
@@ -13,7 +14,7 @@ ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
     r'greedy-build|return-with-data|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
-    r'pause|rollback|prune|drill|fill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
+    r'patch|pause|rollback|prune|drill|fill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
 
 
@@ -125,7 +126,7 @@ class Drawing:
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'), (2, 'greedy-build'),
                 (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'drill'), (3, 'fetch'),
-                (2, 'fill'),
+                (2, 'fill'), (2, 'patch'),
                 (4 * ('migrations' in self.app), 'return-with-data'),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 
@@ -138,6 +139,8 @@ class Drawing:
         if kind == 'join':
             second = self.pick([(1, ''), (1, self.one_of('fault', *(f'{name} new' for name in self.faults))),
                                 (4, lambda: self.pick(self.trouble()))])
+        elif kind == 'patch':  # The lab cannot do two things to one host at once.
+            second = self.pick([(2, ''), (1, 'patch'), (1, 'provider 45'), (1, self.good_release)])
         elif kind in ('release', 'migrate', 'edit', 'scale', 'rollback', 'kill-client', 'backup', 'drill'):
             second = self.pick([(4, ''), (1, lambda: self.pick(self.trouble()))])
         self.has_spare = kind == 'remove' or self.has_spare and kind != 'join'

@@ -1,14 +1,16 @@
 """What a team does, and what happens to its hosts. `do_NAME` is the action NAME of a script."""
+import contextlib
 import itertools
 import json
 import re
 import shutil
+import threading
 import time
 
 import judge
 from hosts import HERE, Stuck
 from project import GOOD
-from visitors import SITE, TEAM
+from visitors import SITE, TEAM, in_background
 
 PROVIDER_RETURN_S = 10
 
@@ -532,6 +534,49 @@ class Steps:
         self.lab.shut_down(host)
         time.sleep(12)
         self.lab('start', host)
+
+    def reboot_for_patch(self, due):
+        host, asked = next(host for host in self.lab.hosts if self.lab.address(host) in due.name), time.time()
+        self.fail('patch', judge.patches_in_outage(self.requests(), asked, host, self.lab.patience))
+        others = [other.name for other in due.parents[1].glob('*/*.begun') if not other.with_name('back').exists()]
+        self.fail('patch', len(others) > 1 and f'these hosts reboot at once: {sorted(others)}')
+        self.scene.last_event = time.time()
+        self.lab.shut_down(host)
+        time.sleep(12)
+        self.lab('start', host)
+        due.with_name('back').touch()
+
+    def do_patch(self):
+        """Runs `cluster patch`, for which every host needs a reboot. If it stops, the team repeats it in the end."""
+        def reboot_when_asked():
+            while not ended.wait(0.5):
+                for due in reboots.glob('*/*.due'):
+                    with contextlib.suppress(FileNotFoundError):  # The other run of this step has taken it.
+                        threads.append(in_background(self.reboot_for_patch, due.rename(due.with_suffix('.begun'))))
+
+        reboots, ended, threads = self.folder / 'reboots', threading.Event(), []
+        reboots.mkdir(exist_ok=True)
+        before, is_excused = set(reboots.glob('*/*.begun')), not self.scene.is_alone or self.lasting_problems
+        in_background(reboot_when_asked)
+        result = self.laptop.run_with_ssh('cluster', 'patch', '--wait-timeout', f'{90 * self.lab.patience}s')
+        ended.set()
+        for thread in threads:
+            thread.join()
+        self.log(f'$ {result}  # began {judge.clock(result.began)}, exits with {result.status}\n{result.text}')
+        self.scene.last_event, self.scene.promise = time.time(), f'"{result}" has succeeded' * (not result.status)
+        if result.status != 0 and not is_excused:
+            self.fail('patch', f'"{result}" has stopped although nothing else happened: {result.text[-300:]}')
+        elif result.status != 0 and self.finish_patch not in self.scene.mends:
+            self.scene.mends.insert(0, self.finish_patch)
+        elif not is_excused and len(new := set(reboots.glob('*/*.begun')) - before) != len(self.members):
+            self.fail('patch', f'"{result}" has succeeded after {len(new)} reboots of {len(self.members)} hosts')
+        return result
+
+    def finish_patch(self):
+        self.scene.mends.append(self.finish_patch)  # so that a further stop adds no further attempt
+        if (result := self.do_patch()).status != 0:
+            self.fail('patch', f'"{result}" does not continue when nothing is broken: {result.text[-300:]}')
+        self.scene.mends.remove(self.finish_patch)
 
     def do_fault(self, name, who):
         self.cause(name, self.host(who))
