@@ -105,9 +105,9 @@ static bool is_step(const struct builds *b, struct step *s)
 static void raise_process(struct builds *b, int proc, const char *pid, struct step *const *steps)
 {
     CLEANUP_CLOSE int folder = openat(proc, pid, O_PATH | O_CLOEXEC);
-    CLEANUP_CLOSE int list = openat(folder, "cgroup", O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int list = folder >= 0 ? openat(folder, "cgroup", O_RDONLY | O_CLOEXEC) : -1;
     char text[4096] = "";
-    ssize_t size = fd_read(list, text, sizeof(text) - 1);
+    ssize_t size = list >= 0 ? fd_read(list, text, sizeof(text) - 1) : 0;
 
     while (*steps != NULL && strstr(text, (*steps)->id) == NULL)
         steps++;
