@@ -390,6 +390,17 @@ TEST(a_part_of_a_stored_folder_is_mounted_from_the_mirror)
     let_go();
 }
 
+TEST(the_history_of_its_volumes_is_on_the_mirror)
+{
+    agent_crash();
+    options.forecast_hour_ms = 1000;
+    agent_start();
+    run_on_mirror();
+    UNTIL(holds("grep -sqzx db disk/disk-history"));
+    sh(arena_printf(&arena, "(cd $OLDPWD; cat %s/disk-history-*) >own; ! grep -qzx db own",
+                    options.state_dir));
+}
+
 TEST(a_pruned_stub_loses_nothing)
 {
     run_on_mirror();
