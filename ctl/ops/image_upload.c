@@ -121,18 +121,18 @@ static json_t *find_copy(const struct upload *u, const char *reference)
 /* The node may know the same content by another id. */
 static bool is_there(struct upload *u, const char *name, const json_t *local)
 {
-    char hex[IMAGE_HEX_CHARS + 1], theirs[IMAGE_HEX_CHARS + 1];
+    char hex[IMAGE_HEX_CHARS + 1];
 
     if (image_inspect_on(u->c, u->node, u->id, NULL, NULL) == 0)
         return true;
     image_digest(local, hex);
     json_t *copy = find_copy(u, image_name_reference(u->c->arena, name, hex));
+    bool is_same = image_has_digest(copy, hex);
 
-    image_digest(copy, theirs);
-    if (strcmp(hex, theirs) == 0)
+    if (is_same)
         u->id = arena_strdup(u->c->arena, json_member_text(copy, "Id"));
     json_decref(copy);
-    return strcmp(hex, theirs) == 0;
+    return is_same;
 }
 
 /* Counts the layers of the name's current version that need not be sent. containerd's store wants

@@ -93,24 +93,18 @@ static bool is_of_this_boot(const struct check *c, const Containerd__Snapshot *s
     return !is_before(s->created, c->started);
 }
 
-/* A container's snapshots begin with 64 hexadecimal digits, and this returns the rest, or NULL.
- * Its mount of an image is named ID-IMAGE, or by a longer text in such digits, or by its hash. */
-static const char *after_id(const char *name)
-{
-    return strspn(name, "0123456789abcdef") >= IMAGE_HEX_CHARS ? name + IMAGE_HEX_CHARS : NULL;
-}
-
 /* The engine unmounts an overlay before it commits a container's snapshot ID-init, and that syncs
  * the whole file system. This has saved the layer unless the boot lies between the two. If the
  * container seems older than its layer, the clock went back, which may hide a boot. */
 static void look_above(const struct check *c, const Containerd__Snapshot *s,
                        const Containerd__Snapshot *layer, size_t depth, struct above *a)
 {
-    const char *rest = after_id(s->name);
-    bool is_init = rest != NULL && strcmp(rest, "-init") == 0;
+    /* A container's snapshots begin with 64 hexadecimal digits, and so do its mounts of images. */
+    bool has_id = strspn(s->name, "0123456789abcdef") >= IMAGE_HEX_CHARS;
+    bool is_init = has_id && strcmp(s->name + IMAGE_HEX_CHARS, "-init") == 0;
 
     (void)json_object_set(a->names, s->name, json_true());
-    if (rest != NULL && !is_init && strcmp(rest, "-init-key") != 0)
+    if (has_id && !is_init && strcmp(s->name + IMAGE_HEX_CHARS, "-init-key") != 0)
         a->container = s->name;
     a->flushed |= is_init && is_of_this_boot(c, s) == is_of_this_boot(c, layer) &&
                   !is_before(s->created, time_of(layer->created)) &&
