@@ -27,8 +27,7 @@ struct kept_name {
 struct dns_keeper {
     struct kept_name *names; /* one for each stored object, in the order of their ids */
     size_t name_count;
-    struct kept_zone *zones; /* in the order of the settings */
-    size_t zone_count;
+    struct kept_zone zones[DNS_ZONES_MAX]; /* in the order of the settings */
     struct dns_hosts hosts;
     int64_t configured_at; /* of the settings to which the names' memories belong */
     uint64_t due_ms, ran_ms;
@@ -70,7 +69,6 @@ void dns_keeper_free(struct dns_keeper *k)
     if (k == NULL)
         return;
     forget_names(k);
-    free(k->zones);
     dns_hosts_deinit(&k->hosts);
     arena_deinit(&k->arena);
     free(k);
@@ -110,24 +108,25 @@ static void update_hosts(struct dns_keeper *k, const struct core_env *env)
 }
 
 /* Returns how many records of each type so many names can have within `room` records. */
-static size_t fit(const struct dns_hosts *h, int64_t name_count, int64_t room)
+static size_t fit(const struct dns_hosts *h, int64_t name_count, int64_t room, int64_t least)
 {
     int64_t hosts[2] = { 0 }, each = NAME_RECORDS_MAX;
 
     for (size_t i = 0; i < h->count; i++)
         hosts[strchr(h->items[i].address, ':') != NULL] += h->items[i].health != TARGET_LOST;
-    while (each > 1 && name_count * (MIN(each, hosts[0]) + MIN(each, hosts[1])) > room)
+    while (each > least && name_count * (MIN(each, hosts[0]) + MIN(each, hosts[1])) > room)
         each--;
     return (size_t)each;
 }
 
 /* Divides what others leave of each zone among its names. The gap between the two limits keeps a
- * challenge's records from making others come and go. */
+ * challenge's records from making others come and go. A name never gives up its second record,
+ * because a zone that then fills would have no room to replace the first. */
 static void share_zones(struct dns_keeper *k, const struct store *s)
 {
     const Skep__DnsSettings *d = dns_settings_of(s);
 
-    for (size_t i = 0; i < k->zone_count; i++) {
+    for (size_t i = 0; i < d->n_zones && i < DNS_ZONES_MAX; i++) {
         struct kept_zone *z = &k->zones[i];
         int64_t name_count = 0, room = z->quota > 0 ? z->quota - z->others : INT32_MAX;
 
@@ -139,17 +138,17 @@ static void share_zones(struct dns_keeper *k, const struct store *s)
             name_count++;
             z->own += (int64_t)n->n_published;
         }
-        z->share = (struct name_share){ fit(&k->hosts, name_count, room - DNS_FREE_WANTED),
-                                        fit(&k->hosts, name_count, room - DNS_FREE_MIN), z->quota };
+        z->share =
+            (struct name_share){ fit(&k->hosts, name_count, room - DNS_FREE_WANTED, 1),
+                                 fit(&k->hosts, name_count, room - DNS_FREE_MIN, 2), z->quota };
     }
 }
 
-static struct kept_zone *zone_of(const struct dns_keeper *k, const Skep__DnsSettings *d,
-                                 const char *name)
+static struct kept_zone *zone_of(struct dns_keeper *k, const Skep__DnsSettings *d, const char *name)
 {
     const char *zone = dns_settings_zone(d, name);
 
-    for (size_t i = 0; zone != NULL && i < k->zone_count; i++) {
+    for (size_t i = 0; zone != NULL && i < DNS_ZONES_MAX; i++) {
         if (d->zones[i] == zone)
             return &k->zones[i];
     }
@@ -158,11 +157,11 @@ static struct kept_zone *zone_of(const struct dns_keeper *k, const Skep__DnsSett
 
 static bool is_changing(const struct dns_keeper *k)
 {
-    bool any = false;
-
-    for (size_t i = 0; i < k->name_count; i++)
-        any |= name_is_changing(&k->names[i].memory);
-    return any;
+    for (size_t i = 0; i < k->name_count; i++) {
+        if (name_is_changing(&k->names[i].memory))
+            return true;
+    }
+    return false;
 }
 
 static void add_new_names(const struct pass *p)
@@ -243,14 +242,11 @@ const struct provider_call *dns_keeper_run(struct dns_keeper *k, const struct co
     k->due_ms = CORE_NEVER;
     if (dns_settings_paused(env->store))
         return NULL;
-    if (settings != NULL &&
-        (settings->configured_at != k->configured_at || settings->n_zones != k->zone_count)) {
+    if (settings != NULL && settings->configured_at != k->configured_at) {
         k->configured_at = settings->configured_at;
         k->paused_ms = 0;
         forget_names(k);
-        free(k->zones);
-        k->zone_count = settings->n_zones;
-        k->zones = xcalloc(k->zone_count + 1, sizeof(*k->zones));
+        memset(k->zones, 0, sizeof(k->zones));
     }
     match_store(k, env->store);
     k->locked &= is_changing(k);

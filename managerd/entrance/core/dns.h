@@ -12,7 +12,7 @@
 enum { DNS_BURST_MS = 360 * 1000, DNS_CALL_MS = 3000 };
 /* For challenges and the owner's records, names take no record that would leave a zone fewer than
  * DNS_FREE_WANTED, and give records up below DNS_FREE_MIN. */
-enum { DNS_FREE_WANTED = 30, DNS_FREE_MIN = 20 };
+enum { DNS_FREE_WANTED = 30, DNS_FREE_MIN = 20, DNS_ZONES_MAX = 16 };
 
 /* A keeper lasts for one leadership. */
 struct dns_keeper;

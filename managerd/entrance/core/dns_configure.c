@@ -5,6 +5,7 @@
 
 #include "common/text_list.h"
 #include "common/text_match.h"
+#include "managerd/entrance/core/dns.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/dns_names.h"
 #include "managerd/model/routes.h"
@@ -12,7 +13,7 @@
 
 #define PROVIDERS "cloudflare, hetzner, digitalocean, or a name that 'lexicon --help' lists"
 
-enum { PROVIDER_CHARS_MAX = 32, ZONES_MAX = 16, SETTINGS_BYTES_MAX = 32 << 10 };
+enum { PROVIDER_CHARS_MAX = 32, SETTINGS_BYTES_MAX = 32 << 10 };
 
 /* Other programs have these names for what lexicon calls ddns. */
 static bool is_name_server(const char *provider)
@@ -50,8 +51,8 @@ static int check_variables(struct arena *a, const Skep__DnsSettings *d, struct e
 static int take_zones(struct arena *a, const Skep__DnsSettings *given, Skep__DnsSettings *d,
                       struct err *e)
 {
-    if (given->n_zones > ZONES_MAX)
-        return err_set(e, ERR_INVALID, "give at most %d zones", ZONES_MAX);
+    if (given->n_zones > DNS_ZONES_MAX)
+        return err_set(e, ERR_INVALID, "give at most %d zones", DNS_ZONES_MAX);
     d->n_zones = 0;
     d->zones = NULL;
     for (size_t i = 0; i < given->n_zones; i++) {

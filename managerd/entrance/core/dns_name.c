@@ -418,18 +418,22 @@ static bool change_records(struct name_step *s)
     const char *unwanted = first_published(s, TARGET_LOST, is_busy);
     const char *survivor = first_published(s, TARGET_HEALTHY, is_in_doubt);
     bool changing = name_is_changing(s->memory);
+    bool grows = next_to_claim(s, s->share.grows_to) != NULL || next_to_create(s) != NULL;
     char *address;
 
     for (enum record_type t = RECORD_A; t < RECORD_CNAME && unwanted == NULL; t++) {
         if (s->share.keeps < NAME_RECORDS_MAX && !changing)
             unwanted = beyond(s, t, s->share.keeps);
     }
-    if (unwanted != NULL && survivor != NULL && !s->memory->must_create) {
+    /* Resolvers remember an empty answer for longer than the TTL, so the last record of a type
+     * waits for its successor. After a failure it goes first, which makes room in a full zone. */
+    if (unwanted != NULL && survivor != NULL && !s->memory->must_create &&
+        (!grows || s->memory->failures > 0 || beyond(s, type_of(unwanted), 0) != NULL)) {
         if (may_change(s))
             change(s, PROVIDER_DELETE, unwanted);
         return true;
     }
-    if (next_to_claim(s, s->share.grows_to) == NULL && next_to_create(s) == NULL)
+    if (!grows)
         return changing;
     if (may_change(s)) {
         while ((address = next_to_claim(s, s->share.grows_to)) != NULL)

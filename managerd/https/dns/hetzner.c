@@ -51,25 +51,19 @@ static void list(struct rest *r)
     r->traits->ttl_seconds = MAX(r->traits->ttl_seconds, (uint32_t)rest_number(about, "ttl"));
 }
 
-static const char *verb_of(const struct rest *r)
-{
-    return r->call->action == PROVIDER_CREATE ? "add_records" : "remove_records";
-}
-
 /* An action takes seconds, so the caller gets a ticket and may begin others meanwhile. */
 static void judge_action(struct rest *r, const json_t *answer, uint64_t deadline_ms)
 {
     const json_t *action = json_object_get(answer, "action");
     const char *status = json_member_text(action, "status");
 
-    if (strcmp(status, "running") == 0 && rest_number(action, "id") > 0) {
+    if (strcmp(status, "running") == 0 && clock_now_ms() > deadline_ms)
+        rest_fail(r, "Hetzner has not finished in time");
+    else if (strcmp(status, "running") == 0 && rest_number(action, "id") > 0)
         r->answer.ticket = (struct provider_ticket){ rest_number(action, "id"), deadline_ms };
-        if (clock_now_ms() > deadline_ms)
-            rest_fail(r, "Hetzner has not finished in time");
-    } else if (strcmp(status, "success") != 0) {
-        rest_fail(r, arena_printf(r->arena, "Hetzner's action %s has failed: %s", verb_of(r),
+    else if (strcmp(status, "success") != 0)
+        rest_fail(r, arena_printf(r->arena, "Hetzner's action has failed: %s",
                                   provider_quote(r->provider, explain(r->arena, action))));
-    }
 }
 
 static void poll_action(struct rest *r)
@@ -77,13 +71,18 @@ static void poll_action(struct rest *r)
     const char *path = arena_printf(r->arena, "/zones/actions/%lld", (long long)r->call->ticket.id);
 
     judge_action(r, rest_request(r, "GET", path, NULL), r->call->ticket.deadline_ms);
+    /* The action goes on although the question was lost, so its record must stay in doubt. */
+    if ((r->status == 0 || r->status >= 500) && clock_now_ms() <= r->call->ticket.deadline_ms &&
+        provider_pause(r->provider, 0))
+        r->answer =
+            (struct provider_answer){ .cost_ms = r->answer.cost_ms, .ticket = r->call->ticket };
 }
 
 /* These actions leave the set's other records and its labels alone. They may fail later. */
-static void act(struct rest *r, json_t *body)
+static void act(struct rest *r, const char *verb, json_t *body)
 {
     const char *path =
-        arena_printf(r->arena, "%s/%s/%s/actions/%s", r->path, r->label, r->call->type, verb_of(r));
+        arena_printf(r->arena, "%s/%s/%s/actions/%s", r->path, r->label, r->call->type, verb);
 
     judge_action(r, rest_request(r, "POST", path, body), r->deadline_ms);
 }
@@ -91,14 +90,15 @@ static void act(struct rest *r, json_t *body)
 /* A set that exists refuses any TTL but its own. */
 static void create(struct rest *r, const struct rest_record *record)
 {
-    act(r, json_pack("{s[{ss ss}] so*}", "records", "value", record->value, "comment",
-                     json_member_text(record->json, "comment"), "ttl",
-                     r->answer.count == 0 ? json_integer(record->ttl_s) : NULL));
+    act(r, "add_records",
+        json_pack("{s[{ss ss}] so*}", "records", "value", record->value, "comment",
+                  json_member_text(record->json, "comment"), "ttl",
+                  r->answer.count == 0 ? json_integer(record->ttl_s) : NULL));
 }
 
 static void remove_record(struct rest *r, const struct rest_record *record)
 {
-    act(r, json_pack("{s[O]}", "records", record->json));
+    act(r, "remove_records", json_pack("{s[O]}", "records", record->json));
 }
 
 const struct rest_driver rest_hetzner = {

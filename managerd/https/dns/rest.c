@@ -160,8 +160,6 @@ struct provider_answer rest_call(const struct provider *p, const struct provider
         r.driver->poll(&r);
     else
         carry_out(&r);
-    if (r.answer.error != NULL)
-        r.answer.ticket.id = 0;
     json_decref(r.kept);
     curl_easy_cleanup(r.curl);
     return r.answer;

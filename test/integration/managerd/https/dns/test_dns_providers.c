@@ -483,7 +483,7 @@ TEST(an_action_may_fail_later)
     use(HETZNER, TOKEN);
     put("faults.json", "{'refuse':'web'}");
     ck_assert_str_eq(ask(PROVIDER_CREATE, WEB, H1).error,
-                     "Hetzner's action add_records has failed: not allowed");
+                     "Hetzner's action has failed: not allowed");
 }
 
 TEST(a_page_link_is_not_followed)
@@ -574,6 +574,25 @@ TEST(a_change_returns_while_its_action_runs_and_locks_only_its_set)
     tell_time(UINT64_C(3600) * 1000);
     ck_assert_pstr_eq(provider_ask(&provider, &first).error, NULL);
     ck_assert_uint_eq(requests("201 POST"), 2);
+}
+
+TEST(a_lost_question_does_not_end_an_action)
+{
+    struct provider_call call = { PROVIDER_CREATE, WEB, "A", .value = H1 };
+
+    use(HETZNER, TOKEN);
+    put("faults.json", "{'status':503,'on':'zones/actions'}");
+    call.ticket = provider_ask(&provider, &call).ticket;
+    struct provider_answer answer = provider_ask(&provider, &call);
+
+    ck_assert_pstr_eq(answer.error, NULL);
+    ck_assert(answer.ticket.id != 0 && answer.ticket.id == call.ticket.id);
+    call.ticket.deadline_ms = 0;
+    answer = provider_ask(&provider, &call);
+    HAS(answer.error, "503");
+    ck_assert_int_eq(answer.ticket.id, 0);
+    tell_time(UINT64_C(20) * 1000);
+    ck_assert_uint_eq(ask(PROVIDER_LIST, WEB, NULL).count, 1);
 }
 
 TEST(a_challenge_waits_for_a_locked_set_but_not_for_a_protected_one)

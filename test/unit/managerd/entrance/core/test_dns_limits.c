@@ -166,18 +166,37 @@ TEST(a_full_zone_gets_room_again_and_a_challenge_changes_nothing)
     expect_each(25, 6);
 }
 
-TEST(the_last_record_of_each_family_stays_and_follows_the_hosts)
+TEST(a_name_keeps_two_hosts_however_full_the_zone_is)
 {
     give_ipv6(3);
     pass_s(1);
     zone.quota = 200;
     add_text_records(194);
-    expect_each(1, 2);
+    expect_each(1, 4);
+    add_text_records(2);
     for (unsigned n = 1; n <= 2; n++) {
         node(arena_printf(&f.arena, "n%u", n), DOWN);
         expect_each(1, 2);
     }
     expect(0, WEB, "2001:db8::3 " H3, "kept");
+}
+
+TEST_LOOP(the_only_record_of_a_family_goes_after_its_successor_unless_the_zone_is_full, 0, 2)
+{
+    node("n2", LABEL "2001:db8::2");
+    node("n3", DOWN);
+    expect(60, WEB, "2001:db8::2 " H1, "kept");
+    zone.quota = _i == 1 ? 2 : 0;
+    zone.has_actions = _i == 0;
+    node("n1", DOWN);
+    node("n3", READY);
+    zone.call_ms = 100;
+    change_leader(); /* it trusts n3 at once */
+    for (int i = 0; i < 60; i++) {
+        pass_s(1);
+        ck_assert(_i == 1 || list(WEB, "A").count > 0);
+    }
+    expect(0, WEB, "2001:db8::2 " H3, "kept");
 }
 
 TEST(a_take_over_costs_no_record_that_fits)
