@@ -52,10 +52,15 @@ void image_outdated_call(struct incoming *in)
     const struct core_env core = replica_env(calls_of(in)->replica);
     const struct control_env env = { .core = &core, .arena = &in->arena };
     Skep__ImageOutdatedResponse answer = SKEP__IMAGE_OUTDATED_RESPONSE__INIT;
+    const bool refresh = ((const Skep__ImageOutdatedRequest *)in->request)->refresh;
+    struct err e = { 0 };
 
+    if (refresh && rights_has_share(in)) {
+        incoming_fail(in, err_set(&e, ERR_PERMISSION, "only an admin may use --refresh"), &e);
+        return;
+    }
     t->since_ns = MAX(t->since_ns, core.wall_ns - REUSE_S * TEXT_NS_PER_S);
-    if (t->since_ns > core.wall_ns || /* the clock has gone back */
-        (((const Skep__ImageOutdatedRequest *)in->request)->refresh && !rights_has_share(in)))
+    if (refresh || t->since_ns > core.wall_ns) /* the clock may have gone back */
         t->since_ns = core.wall_ns;
     t->wanted_ms = core.now_ms + WANTED_MS;
     t->due_ms = 0;
@@ -116,6 +121,8 @@ void image_calls_run(struct calls *calls)
     arena_deinit(&t->arena);
     if (outdated_next(&env, core.now_ms < t->wanted_ms ? t->since_ns : 0, &t->question))
         t->job = job_launch(calls->loop, ask, on_answer, t, NULL);
-    t->question.check = t->job != NULL ? t->question.check : NULL;
-    t->due_ms = t->job != NULL ? 0 : core.now_ms + LOOK_MS;
+    if (t->job == NULL) { /* otherwise the question belongs to the job's thread */
+        t->question.check = NULL;
+        t->due_ms = core.now_ms + LOOK_MS;
+    }
 }

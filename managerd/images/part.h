@@ -13,8 +13,7 @@ extern const struct part images_part;
 struct images_state {
     struct image_sources image_sources;
     struct renewal *renewal;
-    int64_t
-        since_ns; /* until wanted_ms, a command waits for answers about tags from this time on */
+    int64_t since_ns; /* until wanted_ms, a command waits for answers from this time on */
     uint64_t wanted_ms, due_ms;
     bool proposing;
     struct job *job;

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "common/base64.h"
-#include "common/buf.h"
 #include "common/clock.h"
+#include "common/curl_body.h"
 #include "common/json_member.h"
 #include "common/model/image_name.h"
 #include "common/text.h"
@@ -17,7 +17,7 @@
     " application/vnd.docker.distribution.manifest.list.v2+json,"                                  \
     " application/vnd.docker.distribution.manifest.v2+json"
 #define SET(option, value) (curl_easy_setopt(c->curl, CURLOPT_##option, value) == CURLE_OK)
-enum { BODY_BYTES = 1 << 20, REQUEST_S_MAX = 10 };
+enum { BODY_BYTES = 1 << 20, REQUEST_S_MAX = 10, ARCHITECTURE_BYTES_MAX = 12 };
 enum { SILENT_PAUSE_S = 60, LIMIT_PAUSE_S = 3600, PAUSE_S_MAX = 24 * 3600 };
 
 struct client {
@@ -25,17 +25,11 @@ struct client {
     const struct tag_question *q;
     int cancel_fd;
     CURL *curl;
-    const char *scheme, *path, *authorization;
-    bool is_hub;
+    const char *origin, *path, *authorization; /* the origin ends with a slash */
     CURLcode code;
     long status; /* 0 unless the code is CURLE_OK */
     struct buf body;
 };
-
-static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
-{
-    return buf_append(ctx, mem, size * count) == 0 ? size * count : 0;
-}
 
 static int on_progress(void *ctx, curl_off_t, curl_off_t, curl_off_t, curl_off_t)
 {
@@ -50,11 +44,12 @@ static const char *header(const struct client *c, const char *name)
     return arena_strdup(c->arena, h != NULL ? h->value : "");
 }
 
-/* When curl follows a redirect to another host, port or scheme, it drops the authorization. */
+/* Only the registry itself may be insecure, so it cannot send us to an internal HTTP service. When
+ * curl follows a redirect to another host or port, it drops the authorization. */
 static void request(struct client *c, const char *url, bool head, const char *authorization)
 {
     const char *ca = arena_printf(c->arena, "/etc/docker/certs.d/%s/ca.crt", c->q->registry);
-    const long verify = !c->q->insecure;
+    const long verify = !c->q->insecure || !text_begins(url, c->origin);
     struct curl_slist *headers = curl_slist_append(NULL, ACCEPT);
 
     headers = authorization != NULL ? curl_slist_append(headers, authorization) : headers;
@@ -62,11 +57,11 @@ static void request(struct client *c, const char *url, bool head, const char *au
     curl_easy_reset(c->curl);
     c->code = CURLE_FAILED_INIT;
     if (SET(URL, url) && SET(NOBODY, (long)head) && SET(HTTPHEADER, headers) && SET(PROXY, "") &&
-        SET(PROTOCOLS_STR, verify ? "https" : "http,https") && SET(FOLLOWLOCATION, 1L) &&
+        SET(PROTOCOLS_STR, verify ? "https" : "http,https") && SET(FOLLOWLOCATION, verify) &&
         SET(MAXREDIRS, 3L) && SET(SSL_VERIFYPEER, verify) && SET(SSL_VERIFYHOST, 2 * verify) &&
         (access(ca, R_OK) != 0 || SET(CAINFO, ca)) && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
         SET(TIMEOUT, (long)REQUEST_S_MAX) && SET(USERAGENT, "skep") &&
-        SET(WRITEFUNCTION, on_body) && SET(WRITEDATA, &c->body) && SET(NOPROGRESS, 0L) &&
+        SET(WRITEFUNCTION, curl_body_append) && SET(WRITEDATA, &c->body) && SET(NOPROGRESS, 0L) &&
         SET(XFERINFOFUNCTION, on_progress) && SET(XFERINFODATA, c))
         c->code = curl_easy_perform(c->curl);
     if (c->code != CURLE_OK || curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &c->status) != 0)
@@ -79,17 +74,6 @@ static const char *parameter(const struct client *c, const char *challenge, cons
     const char *at = strstr(challenge, start), *value = at != NULL ? at + strlen(start) : "";
 
     return arena_printf(c->arena, "%.*s", (int)strcspn(value, "\""), value);
-}
-
-/* A registry can name any server for its tokens, but only its own host gets the login. */
-static bool is_own_realm(const struct client *c, const char *realm)
-{
-    const char *host = c->is_hub ? "auth.docker.io" : c->q->registry;
-    const int size = (int)strcspn(host, ":");
-    const char *rest =
-        text_after(realm, arena_printf(c->arena, "%s://%.*s", c->scheme, size, host));
-
-    return rest != NULL && rest[rest[0] == ':' ? 1 + strspn(rest + 1, "0123456789") : 0] == '/';
 }
 
 /* Returns the header that the last answer demands, or NULL. */
@@ -112,7 +96,8 @@ static const char *authorize(struct client *c)
 
     text = arena_printf(a, "%s?service=%s&scope=repository:%s:pull", realm, service, c->path);
     curl_free(service);
-    request(c, text, false, is_own_realm(c, realm) ? basic : NULL);
+    request(c, text, false,
+            text_begins(realm, c->origin) || text_begins(realm, c->q->login_origin) ? basic : NULL);
     json_auto_t *got = c->status == 200 ? json_loads(buf_str(&c->body), 0, NULL) : NULL;
 
     text = json_member_text(got, json_object_get(got, "token") != NULL ? "token" : "access_token");
@@ -125,9 +110,7 @@ static const char *authorize(struct client *c)
 
 static bool fetch(struct client *c, const char *kind, const char *name, bool head)
 {
-    const char *url =
-        arena_printf(c->arena, "%s://%s/v2/%s/%s/%s", c->scheme,
-                     c->is_hub ? "registry-1.docker.io" : c->q->registry, c->path, kind, name);
+    const char *url = arena_printf(c->arena, "%sv2/%s/%s/%s", c->origin, c->path, kind, name);
 
     request(c, url, head, c->authorization);
     if (c->status == 401 && c->authorization == NULL && (c->authorization = authorize(c)) != NULL)
@@ -135,15 +118,17 @@ static bool fetch(struct client *c, const char *kind, const char *name, bool hea
     return c->status == 200;
 }
 
-static bool is_digest(const struct client *c, const char *text)
+static bool is_digest(const char *text)
 {
-    return strchr(text, '@') == NULL &&
-           image_name_hex(arena_printf(c->arena, "x@%s", text)) != NULL;
+    const char *hex = text_after(text, "sha256:");
+
+    return hex != NULL && strlen(hex) == IMAGE_HEX_CHARS &&
+           text_consists_of(hex, "0123456789abcdef");
 }
 
 static json_t *fetch_json(struct client *c, const char *kind, const char *digest)
 {
-    if (!is_digest(c, digest) || !fetch(c, kind, digest, false))
+    if (!is_digest(digest) || !fetch(c, kind, digest, false))
         return NULL;
     return json_loads(buf_str(&c->body), 0, NULL);
 }
@@ -159,7 +144,7 @@ static json_t *fetch_entries(struct client *c, const char *digest)
     return json_pack("[{ssso}]", "digest", digest, "platform", fetch_json(c, "blobs", config));
 }
 
-/* Returns NULL after a failure. Attestations have no operating system, and so do not count. */
+/* Returns NULL after a failure. Attestations do not count, and a deleted image differs from all. */
 static Skep__TagChange *compare(struct client *c, const json_t *entries, char *digest)
 {
     json_auto_t *old = entries != NULL ? fetch_json(c, "manifests", digest) : NULL;
@@ -168,14 +153,14 @@ static Skep__TagChange *compare(struct client *c, const json_t *entries, char *d
     Skep__TagCheck *check = c->q->check;
 
     change->digest = digest;
-    change->deleted = entries != NULL && c->status == 404;
     check->n_architectures = 0;
     for (size_t i = 0; (entry = json_array_get(entries, i)) != NULL; i++) {
         const json_t *platform = json_object_get(entry, "platform");
-        char *arch = arena_printf(c->arena, "%.12s", json_member_text(platform, "architecture"));
+        char *arch = arena_strdup(c->arena, json_member_text(platform, "architecture"));
         bool same = strcmp(json_member_text(entry, "digest"), digest) == 0;
 
         if (strcmp(json_member_text(platform, "os"), "linux") != 0 ||
+            strlen(arch) > ARCHITECTURE_BYTES_MAX ||
             check->n_architectures == TAG_ARCHITECTURES_MAX)
             continue;
         LIST_ADD(c->arena, check->n_architectures, check->architectures, arch);
@@ -184,7 +169,7 @@ static Skep__TagChange *compare(struct client *c, const json_t *entries, char *d
         if (!same)
             LIST_ADD(c->arena, change->n_architectures, change->architectures, arch);
     }
-    return old != NULL || change->deleted ? change : NULL;
+    return old != NULL || (entries != NULL && c->status == 404) ? change : NULL;
 }
 
 /* Compares each digest in use with the tag's, unless the last answer has done so. */
@@ -192,7 +177,7 @@ static bool compare_all(struct client *c, const struct tag_question *q)
 {
     const bool moved = strcmp(q->check->digest, q->last->digest) != 0;
     json_auto_t *entries = NULL;
-    bool ok = is_digest(c, q->check->digest);
+    bool ok = is_digest(q->check->digest);
 
     q->check->architectures = q->last->architectures;
     q->check->n_architectures = q->last->n_architectures;
@@ -220,6 +205,8 @@ static const char *failure(const struct client *c, int64_t *ret_pause_s)
         return arena_printf(c->arena, "cannot be asked: %s", curl_easy_strerror(c->code));
     if (c->status == 401 || c->status == 403)
         return "refuses access; see 'ctl registry ls'";
+    if (c->status == 404)
+        return "does not have the tag";
     if (c->status != 429 && asked_s <= 0)
         return arena_printf(c->arena, "gives no valid answer (status %ld)", c->status);
     *ret_pause_s = asked_s > 0 ? MIN(asked_s, (curl_off_t)PAUSE_S_MAX) : LIMIT_PAUSE_S;
@@ -230,21 +217,22 @@ void tag_client_ask(struct arena *a, const struct tag_question *q, int cancel_fd
 {
     Skep__TagCheck *check = q->check;
     char *tag = check->tag, *path = text_find(tag, '/') + 1, *version = strrchr(tag, ':') + 1;
-    struct client c = { a, q, cancel_fd, curl_easy_init(), "https", .body.size_max = BODY_BYTES };
+    struct client c = { a, q, cancel_fd, curl_easy_init(), .body.size_max = BODY_BYTES };
     int64_t pause_s = 0;
 
-    c.is_hub = strcmp(q->registry, "docker.io") == 0;
+    c.origin =
+        arena_printf(a, "https://%s/",
+                     strcmp(q->registry, "docker.io") == 0 ? "registry-1.docker.io" : q->registry);
     c.path = arena_printf(a, "%.*s", (int)strcspn(path, ":"), path);
     if (!fetch(&c, "manifests", version, true) && q->insecure &&
         c.code == CURLE_SSL_CONNECT_ERROR) {
-        c.scheme = "http";
+        c.origin = arena_printf(a, "http://%s/", q->registry);
         (void)fetch(&c, "manifests", version, true);
     }
     check->digest = (char *)(c.status == 200 ? header(&c, "Docker-Content-Digest") : "");
-    /* A proxy answers 404 for a registry that is down. */
-    check->gone = c.status == 404 && header(&c, "Docker-Distribution-API-Version")[0] != '\0';
-    if (!check->gone && !compare_all(&c, q)) {
-        *check = *q->last;
+    if (!compare_all(&c, q)) {
+        /* A tag that is gone must not stay outdated, because nothing could be deployed. */
+        *check = c.status == 404 ? (Skep__TagCheck)SKEP__TAG_CHECK__INIT : *q->last;
         check->tag = tag;
         check->error = arena_printf(a, "The registry %s %s.", q->registry, failure(&c, &pause_s));
     }

@@ -69,7 +69,7 @@ says "the table warns of the database's tag" "^shop_db: The tag may have moved t
 says_not "and of no other" "^(shop_web|plain):" ctl image outdated
 same "a viewer sees all" 6 "$(as eve image outdated --format '{{.Name}}' | wc -l)"
 same "a deployer sees its stack" blog_web "$(as ci image outdated --all --format '{{.Name}}')"
-check "a viewer's --refresh forces no request" as eve image outdated --refresh
+says "a viewer's --refresh is refused" "only an admin may use --refresh" as eve "image outdated --refresh 2>&1 || true"
 former=$(leader)
 check "the leader steps down" ctl node demote "$former"
 has_other_leader() { [ -n "$(leader)" ] && [ "$(leader)" != "$former" ]; }
@@ -112,11 +112,12 @@ same "which counts" "multi=outdated" "$(states --refresh)"
 check "the index loses this platform" index linux/s390x=c
 same "which is no update" "multi=not known" "$(states --refresh)"
 check "a tag is deleted" lab exec m1 curl -fsS --noproxy '*' -X DELETE "http://$open/v2/multi/manifests/$(field multi Newest)"
-same "and is gone" "multi=tag gone" "$(states --refresh)"
+same "and is not known" "multi=not known" "$(states --refresh)"
+says "with the reason" "does not have the tag" field multi Note
 check "the cluster loses its login" ctl registry logout $closed
-same "the private image is not known" "multi=tag gone,secret=not known" "$(states --refresh)"
+same "the private image is not known" "multi=not known,secret=not known" "$(states --refresh)"
 lab pause registry
-says_not "nothing is up to date while the registry hangs" "up to date|gone" states --all --refresh
+says_not "nothing is up to date while the registry hangs" "up to date" states --all --refresh
 says "and the reason is given" "cannot be asked: Timeout" field plain Note
 lab resume registry
 finish

@@ -145,7 +145,7 @@ static int compare_names(const void *a, const void *b)
 static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
 {
     static const char *const states[] = { "not known", "up to date", "outdated",
-                                          "tag gone",  "pinned",     "built" };
+                                          "not known", "pinned",     "built" };
     json_t *rows = json_array();
 
     if (list->n_services > 0)
@@ -155,8 +155,7 @@ static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
 
         if (s->note[0] != '\0' && !flags_given(c->flags, "format"))
             (void)fprintf(c->err, "%s: %s\n", s->service, s->note);
-        if (!flags_bool(c->flags, "all") && s->note[0] == '\0' && s->command[0] == '\0' &&
-            s->state != SKEP__IMAGE_STATUS__STATE__GONE)
+        if (!flags_bool(c->flags, "all") && s->note[0] == '\0' && s->command[0] == '\0')
             continue;
         (void)json_array_append_new(
             rows, json_pack("{ss ss% ss ss ss ss}", "Name", s->service, "Image", s->image,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/curl_body.h"
 #include "managerd/host/core/ca/cfssl.h"
 
 enum { REQUEST_MS_MAX = 5000 };
@@ -11,11 +12,6 @@ enum { REQUEST_MS_MAX = 5000 };
 uint64_t external_ca_deadline(void)
 {
     return clock_now_ms() + EXTERNAL_CA_MS_MAX;
-}
-
-static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
-{
-    return buf_append(ctx, mem, size * count) == 0 ? size * count : 0;
 }
 
 static bool set_pem(CURL *c, CURLoption option, const char *pem)
@@ -74,7 +70,7 @@ static int post(const struct external_ca *x, struct post *p, struct err *e)
         curl_easy_setopt(c, CURLOPT_URL, p->url) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_POSTFIELDS, p->request) == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
+        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, curl_body_append) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_WRITEDATA, p->answer) == CURLE_OK)
         code = curl_easy_perform(c);
     if (code == CURLE_OK)

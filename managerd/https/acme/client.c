@@ -3,8 +3,8 @@
 #include <curl/curl.h>
 #include <string.h>
 
-#include "common/buf.h"
 #include "common/clock.h"
+#include "common/curl_body.h"
 #include "common/linux/job.h"
 #include "common/tls/acme_keys.h"
 
@@ -50,11 +50,6 @@ static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t 
     return is_over(ctx, 0);
 }
 
-static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
-{
-    return buf_append(ctx, mem, size * count) == 0 ? size * count : 0;
-}
-
 static bool set_transport(CURL *curl, struct acme_client *c, const char *url, struct buf *body)
 {
     return curl_easy_setopt(curl, CURLOPT_URL, url) == CURLE_OK &&
@@ -66,7 +61,7 @@ static bool set_transport(CURL *curl, struct acme_client *c, const char *url, st
            curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L) == CURLE_OK &&
            curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress) == CURLE_OK &&
            curl_easy_setopt(curl, CURLOPT_XFERINFODATA, c) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
+           curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, curl_body_append) == CURLE_OK &&
            curl_easy_setopt(curl, CURLOPT_WRITEDATA, body) == CURLE_OK;
 }
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/curl_body.h"
 
 /* It is as long as a real token. */
 #define TOKEN "skep-checks-this-name-before-it-is-ordered0"
@@ -59,11 +59,6 @@ static void resolve(const char *name, struct check_result *r)
     qsort(r->addresses, r->address_count, sizeof(r->addresses[0]), compare_addresses);
 }
 
-static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
-{
-    return buf_append(ctx, mem, size * count) == 0 ? size * count : 0;
-}
-
 /* An outer proxy may redirect to HTTPS. The CA follows that without verifying the certificate. */
 static bool follow_to_https(CURL *c)
 {
@@ -93,7 +88,7 @@ static void start_fetch(CURLM *all, const struct ip *ip, const char *url, struct
         curl_easy_setopt(c, CURLOPT_PROXY, "") == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)FETCH_MS_MAX) == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
+        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, curl_body_append) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_WRITEDATA, &f->body) == CURLE_OK)
         (void)curl_multi_add_handle(all, c);
 }

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/buf.h"
 #include "common/clock.h"
+#include "common/curl_body.h"
 #include "managerd/https/dns/rest.h"
 
 enum {
@@ -20,11 +20,6 @@ void rest_fail(struct rest *r, const char *error)
 {
     if (r->answer.error == NULL)
         r->answer.error = error;
-}
-
-static size_t on_body(char *mem, size_t size, size_t count, void *ctx)
-{
-    return buf_append(ctx, mem, size * count) == 0 ? size * count : 0;
 }
 
 static struct curl_slist *make_headers(struct rest *r)
@@ -57,7 +52,7 @@ static CURLcode exchange(struct rest *r, const char *method, const char *url, co
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)REQUEST_MS_MAX) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_USERAGENT, "skep") == CURLE_OK &&
-        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK &&
+        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, curl_body_append) == CURLE_OK &&
         curl_easy_setopt(c, CURLOPT_WRITEDATA, answer) == CURLE_OK)
         code = curl_easy_perform(c);
     curl_slist_free_all(headers);

@@ -84,8 +84,8 @@ static bool is_due(const struct core_env *env, const Skep__TagCheck *check, cons
         return true;
     return (weekly || since_ns != 0) &&
            (at < since_ns ||
-            (!failed && !check->gone && check->n_changes < TAG_CHANGES_MAX &&
-             strcmp(check->digest, digest) != 0 && outdated_change(check, digest) == NULL));
+            (!failed && check->n_changes < TAG_CHANGES_MAX && strcmp(check->digest, digest) != 0 &&
+             outdated_change(check, digest) == NULL));
 }
 
 /* Every node that may run the service counts, because a task can move there. */
@@ -96,8 +96,8 @@ static Skep__ImageStatus__State judge(const struct store *s, const Skep__Service
     const Skep__Placement *placement = service->spec->task->placement;
     Skep__ImageStatus__State state = IMAGE_STATE(UNKNOWN);
 
-    if (check->gone || strcmp(check->digest, digest_of(service)) == 0)
-        return check->gone ? IMAGE_STATE(GONE) : IMAGE_STATE(CURRENT);
+    if (strcmp(check->digest, digest_of(service)) == 0)
+        return IMAGE_STATE(CURRENT);
     EACH_OBJECT (Skep__Node, n, s, SKEP__KIND__KIND_NODE) {
         const char *arch = node_property_value(n, NODE_PROPERTY_ARCH, "");
 
@@ -117,13 +117,15 @@ static void advise(const struct control_env *env, const Skep__Service *service, 
 {
     struct arena *a = env->arena;
     const Skep__ServiceSpec *spec = service->spec;
+    const char *image = arena_printf(a, "%.*s", (int)strcspn(row->image, "@"), row->image);
 
+    if (image_current(env->core->store, image) != NULL) /* the tag alone means the pushed image */
+        image = arena_printf(a, "%s@%s", image, row->newest);
     row->command = compose_rules_apply(spec)
                        ? arena_printf(a, "ctl compose -p %s up -d --no-deps --pull always %s",
                                       shell_quote(a, compose_label(spec, PROJECT_LABEL)),
                                       shell_quote(a, compose_label(spec, PROJECT_LABEL_SERVICE)))
-                       : arena_printf(a, "ctl service update --image %.*s %s",
-                                      (int)strcspn(row->image, "@"), row->image, row->service);
+                       : arena_printf(a, "ctl service update --image %s %s", image, row->service);
     if (strspn(version + (version[0] == 'v'), "0123456789") == 0 &&
         (volume_service_may_bind(service) ||
          fitness_writes_folder(env->core->store, service->id, spec)))
@@ -194,6 +196,11 @@ bool outdated_next(const struct control_env *env, int64_t since_ns, struct tag_q
     }
     const Skep__RegistryLogin *login = registry_login_find(store_cluster(s), q.registry);
 
+    q.login_origin =
+        strcmp(q.registry, "docker.io") == 0 ? "https://auth.docker.io/"
+        : strcmp(q.registry, "registry.gitlab.com") == 0
+            ? "https://gitlab.com/"
+            : arena_printf(a, "https://%.*s/", (int)strcspn(q.registry, ":"), q.registry);
     q.auth = arena_strdup(a, login != NULL ? login->auth : "");
     q.last = (void *)message_clone_arena(a, &find_check(store_cluster(s), q.check->tag)->base);
     *ret = q;
@@ -214,8 +221,7 @@ bool outdated_store(const struct control_env *env, Skep__TagCheck *check, struct
     for (size_t i = 0; i < old->n_tag_checks; i++) {
         Skep__TagCheck *other = old->tag_checks[i];
 
-        if (strcmp(other->tag, check->tag) != 0 &&
-            (other->paused_until > env->core->wall_ns || text_list_has(used, count, other->tag)))
+        if (strcmp(other->tag, check->tag) != 0 && text_list_has(used, count, other->tag))
             LIST_ADD(env->arena, cluster.n_tag_checks, cluster.tag_checks, other);
     }
     store_tx_update(tx, &cluster.base, old->meta->version, 0);

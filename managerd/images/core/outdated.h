@@ -14,6 +14,7 @@ struct tag_question {
     char **digests;               /* that services have for the tag */
     size_t digest_count;
     const char *registry, *auth; /* the tag's, and the cluster's login for it or "" */
+    const char *login_origin;    /* the only token server elsewhere that gets the login */
     bool insecure;               /* the registry may lack a valid certificate, or TLS */
 };
 

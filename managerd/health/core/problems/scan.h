@@ -109,8 +109,7 @@ source_fn find_in_dns;                                                          
 source_fn find_in_requests;                                                        /* requests.c */
 source_fn find_in_backups;                                                         /* backups.c */
 source_fn find_in_restore;                                                         /* restores.c */
-source_fn find_in_outlooks, find_in_updates;                                       /* upcoming.c */
-source_fn find_in_image;                                                           /* images.c */
+source_fn find_in_outlooks, find_in_updates, find_in_image;                        /* upcoming.c */
 
 /* past.c */
 const Skep__TimelineEntry *past_latest(const struct scan *s, const Skep__Problem *p);

@@ -1,8 +1,9 @@
-/* Finds the routine work that hosts will need: more disk space, more memory, and reboots. */
+/* Finds the routine work that will be needed: disk space, memory, reboots and newer images. */
 #include <string.h>
 
 #include "common/model/node.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/images/core/outdated.h"
 
 static const char *cause_of(const struct scan *s, const Skep__DiskForecast *d)
 {
@@ -89,6 +90,25 @@ void find_in_updates(struct scan *s, const void *object)
 
     p->started_at = d->reboot_needed_since;
     scan_refer(s, p, "ctl cluster patch --dry-run");
+}
+
+void find_in_image(struct scan *s, const void *object)
+{
+    if (store_cluster(s->store) == NULL ||
+        store_cluster(s->store)->spec->image_notice != IMAGE_NOTICE_ON)
+        return;
+    const struct core_env core = scan_env(s);
+    const struct control_env env = { .core = &core, .arena = s->arena };
+    const Skep__ImageStatus *row = outdated_status(&env, object, 0);
+
+    if (row->state != IMAGE_STATE(OUTDATED))
+        return;
+    Skep__Problem *p = scan_report(s, PROBLEM_IMAGE_OUTDATED, "can get a newer image", "%s",
+                                   row->note[0] != '\0' ? row->note : "Its tag has moved");
+
+    /* Another cause is news to receivers, so they are reminded once a week. */
+    p->cause = arena_printf(s->arena, "week-%d", (int)outdated_week(s->store, row->checked_at));
+    scan_refer(s, p, "ctl image outdated");
 }
 
 bool forecast_is_unknown(const struct problem_facts *f, const char *id)

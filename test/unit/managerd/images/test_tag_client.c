@@ -72,6 +72,7 @@ static void setup(void)
         .last = MESSAGE_NEW(&arena, tag_check),
         .registry = arena_printf(&arena, "127.0.0.1:%d", port),
         .insecure = true,
+        .login_origin = "https://127.0.0.1/",
         .auth = credentials_encode(&arena,
                                    json_pack("{ssss}", "username", "ci", "password", "secret"), "r")
     };
@@ -121,22 +122,31 @@ TEST(login_buys_a_token_on_the_registrys_host)
     ck_assert_str_eq(q.check->digest, OLD);
 }
 
-TEST_LOOP(login_goes_to_no_other_host, 0, 3)
+TEST_LOOP(insecure_registry_cannot_name_another_plain_server, 0, 3)
 {
     challenge((const char *[]){ "127.0.0.2", "127.0.0.10", "127.0.0.1:1@127.0.0.2" }[_i]);
-    answer("403 No", "");
-    ask(2);
-    ck_assert(!sent(1, LOGIN));
-    ck_assert_ptr_nonnull(strstr(q.check->error, "refuses access"));
+    answer("200 OK", "{\"token\":\"internal\"}");
+    ask(1);
+    ck_assert_ptr_nonnull(strstr(q.check->error, "cannot be asked"));
 }
 
-TEST(login_follows_no_redirect)
+TEST(insecure_registry_cannot_redirect)
 {
     answer("401 No\r\nWWW-Authenticate: Basic realm=\"r\"", "");
     answer(arena_printf(&arena, "307 Go\r\nLocation: http://127.0.0.2:%d/x", port), "");
     answer(FOUND OLD, "");
-    ask(3);
-    ck_assert(sent(1, LOGIN) && !sent(2, "Authorization"));
+    ask(2);
+    ck_assert(sent(1, LOGIN));
+    ck_assert_ptr_nonnull(strstr(q.check->error, "status 307"));
+}
+
+TEST(missing_tag_loses_its_last_answer)
+{
+    q.last->digest = (char *)NEW;
+    answer("404 Not Found", "");
+    ask(1);
+    ck_assert_str_eq(q.check->digest, "");
+    ck_assert_ptr_nonnull(strstr(q.check->error, "does not have the tag"));
 }
 
 TEST(plain_http_needs_the_engines_consent)
@@ -174,7 +184,7 @@ TEST_LOOP(bad_answer_is_an_error, 0, 4)
     answer(heads[_i], "");
     answer("200 OK", "<html>");
     ask(_i == 3 ? 2 : 1);
-    ck_assert(!q.check->gone && q.check->error[0] != '\0' && q.check->digest[0] == '\0');
+    ck_assert(q.check->error[0] != '\0' && q.check->digest[0] == '\0');
 }
 
 TEST(deleted_image_is_outdated)
@@ -184,8 +194,19 @@ TEST(deleted_image_is_outdated)
     answer("200 OK", "{\"os\":\"linux\",\"architecture\":\"arm64\"}");
     answer("404 Not Found", "");
     ask(4);
-    ck_assert(q.check->n_changes == 1 && q.check->changes[0]->deleted);
+    ck_assert(q.check->n_changes == 1);
     ck_assert_str_eq(q.check->changes[0]->architectures[0], "arm64");
+}
+
+/* A name that is cut inside a character would be invalid text in the store. */
+TEST(long_architecture_is_left_out)
+{
+    answer(FOUND NEW, "");
+    answer("200 OK", "{\"config\":{\"digest\":\"" CONFIG "\"}}");
+    answer("200 OK", "{\"os\":\"linux\",\"architecture\":\"12345678901\\u00e9\"}");
+    answer("200 OK", "{}");
+    ask(4);
+    ck_assert(q.check->n_changes == 1 && q.check->n_architectures == 0);
 }
 
 TEST(new_index_around_the_same_image_is_no_change)

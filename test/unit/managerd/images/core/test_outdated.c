@@ -148,6 +148,58 @@ TEST_LOOP(login_serves_only_its_registry, 0, 3)
     ck_assert_str_eq(q.auth, _i == 0 ? "secret" : "");
 }
 
+TEST_LOOP(token_server_that_gets_the_login, 0, 4)
+{
+    static const char *const cases[][2] = {
+        { "app:1@" OLD, "https://auth.docker.io/" },
+        { "registry.gitlab.com/a/b:1@" OLD, "https://gitlab.com/" },
+        { "git.example:5050/a/b:1@" OLD, "https://git.example/" },
+        { "registry.gitlab.com.example/a:1@" OLD, "https://registry.gitlab.com.example/" },
+    };
+
+    add(draft(cases[_i][0]));
+    ck_assert(outdated_next(&env, 1, &q));
+    ck_assert_str_eq(q.login_origin, cases[_i][1]);
+}
+
+TEST(paused_tag_without_a_service_is_not_kept)
+{
+    Skep__Service *s =
+        fixture_edit(&f, SKEP__KIND__KIND_SERVICE, add(draft("a.example/a:1@" OLD))->id);
+
+    answer(1, "It limits requests.", HOUR);
+    s->spec->task->container->image = (char *)"b.example/a:1@" OLD;
+    ck_assert_int_eq(fixture_update(&f, s), 0);
+    answer(1, "", 0);
+    ck_assert_uint_eq(store_cluster(f.s)->n_tag_checks, 1);
+}
+
+TEST(command_names_the_digest_if_a_pushed_image_has_the_name)
+{
+    const Skep__Service *s = add(draft("app:1@" OLD));
+    Skep__TagChange *change = MESSAGE_NEW(&f.arena, tag_change);
+    Skep__Node *n = fixture_node(&f, "node000000000000000000000", "h");
+    Skep__Image *pushed = MESSAGE_NEW(&f.arena, image);
+
+    n->description->platform = MESSAGE_NEW(&f.arena, platform);
+    n->description->platform->architecture = (char *)"x86_64";
+    ck_assert_int_eq(fixture_add(&f, n), 0);
+    ck_assert(outdated_next(&env, 1, &q));
+    q.check->digest = (char *)NEW;
+    change->digest = (char *)OLD;
+    LIST_ADD(&f.arena, change->n_architectures, change->architectures, (char *)"amd64");
+    LIST_ADD(&f.arena, q.check->n_architectures, q.check->architectures, (char *)"amd64");
+    LIST_ADD(&f.arena, q.check->n_changes, q.check->changes, change);
+    ck_assert(outdated_store(&env, q.check, f.tx));
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert_ptr_nonnull(strstr(outdated_status(&env, s, 0)->command, "--image app:1 s"));
+    pushed->id = (char *)"image00000000000000000000";
+    pushed->name = (char *)"app:1";
+    pushed->reference = (char *)"skep.internal/app:1@" OLD;
+    ck_assert_int_eq(fixture_add(&f, pushed), 0);
+    ck_assert_ptr_nonnull(strstr(outdated_status(&env, s, 0)->command, "--image app:1@" NEW " s"));
+}
+
 TEST_LOOP(only_a_managers_engine_can_waive_tls, 0, 2)
 {
     Skep__Node *n = fixture_node(&f, "node000000000000000000000", "h");
