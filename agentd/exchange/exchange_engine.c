@@ -528,7 +528,7 @@ static void note_body(struct exchange_call *c, const Skep__ExchangeRequest *r)
                                   engine_calls_creates(r->method, r->path));
     c->network = network != NULL ? xstrndup(network, size) : NULL;
     c->upgrade = r->upgrade;
-    if (r->upgrade && !r->has_body && engine_calls_posts(r->method, r->path, "grpc"))
+    if (r->upgrade && !r->has_body && engine_calls_buildkit(r->method, r->path))
         c->builder = BUILDER_ASKS;
 }
 

@@ -9,7 +9,6 @@
 
 #include "agentd/engine/docker/container.h"
 #include "agentd/engine/docker/json.h"
-#include "agentd/tasks/core/container.h"
 #include "common/clock.h"
 #include "common/fd.h"
 #include "common/folder.h"
@@ -31,7 +30,6 @@ struct builds {
     struct step {
         char id[CONTAINER_ID_CHARS + 1];
         enum builder builder;
-        bool seen;
         uint64_t until_ms;
     } steps[STEPS_MAX];
 };
@@ -81,21 +79,26 @@ static json_t *read_json(const char *folder, const char *name)
                : NULL;
 }
 
-/* Drops a step that has ended, or that turns out to be another container. The legacy builder's have
- * no mark, but they name their image by its id and keep no log. */
+bool builds_is_legacy_step(const json_t *config, const json_t *host)
+{
+    return strncmp(docker_json_str(config, "Image"), "sha256:", 7) == 0 &&
+           strcmp(docker_json_str(docker_json_get(host, "LogConfig"), "Type"), "none") == 0 &&
+           docker_json_int(host, "OomScoreAdj") == 0 &&
+           json_array_size(docker_json_get(host, "Mounts")) == 0 &&
+           json_array_size(docker_json_get(host, "Binds")) == 0 &&
+           json_array_size(docker_json_get(host, "VolumesFrom")) == 0;
+}
+
+/* Drops a step that has ended, or that turns out to be another container. hostconfig.json can be
+ * incomplete until config.v2.json exists. */
 static bool is_step(const struct builds *b, struct step *s)
 {
     CLEANUP_FREE char *folder = xasprintf("%s/%s/%s", b->root, folders[s->builder], s->id);
-    json_auto_t *host = s->builder == LEGACY ? read_json(folder, "hostconfig.json") : NULL;
-    json_auto_t *all = host != NULL ? read_json(folder, "config.v2.json") : NULL;
-    const json_t *config = docker_json_get(all, "Config");
-    bool legacy =
-        strncmp(docker_json_str(config, "Image"), "sha256:", 7) == 0 &&
-        strcmp(docker_json_str(docker_json_get(host, "LogConfig"), "Type"), "none") == 0 &&
-        docker_json_int(host, "OomScoreAdj") == 0 &&
-        docker_json_get(docker_json_get(config, "Labels"), LABEL_CLUSTER) == NULL;
+    json_auto_t *all = s->builder == LEGACY ? read_json(folder, "config.v2.json") : NULL;
+    json_auto_t *host = all != NULL ? read_json(folder, "hostconfig.json") : NULL;
+    bool legacy = builds_is_legacy_step(docker_json_get(all, "Config"), host);
 
-    if (!folder_exists(folder) || (all != NULL && !legacy))
+    if (!folder_exists(folder) || (host != NULL && !legacy))
         s->until_ms = 0;
     return s->builder == BUILDKIT || legacy;
 }
@@ -114,12 +117,11 @@ static void raise_process(struct builds *b, int proc, const char *pid, struct st
     if (size <= 0 || *steps == NULL)
         return;
     CLEANUP_CLOSE int score = openat(folder, "oom_score_adj", O_WRONLY | O_CLOEXEC);
+    uint64_t settled_ms = clock_now_ms() + SETTLE_MS;
 
     if ((score < 0 || !fd_write_all(score, "1000", 4)) && errno != ENOENT && errno != ESRCH)
         warn_once(b, "/proc/PID/oom_score_adj");
-    if (!(*steps)->seen)
-        (*steps)->until_ms = clock_now_ms() + SETTLE_MS;
-    (*steps)->seen = true;
+    (*steps)->until_ms = MIN((*steps)->until_ms, settled_ms);
 }
 
 /* Returns whether another round is needed. */
@@ -165,7 +167,7 @@ static void drop(void *ctx)
 
 void builds_watch(struct builds **b, struct loop *loop, const char *engine_root)
 {
-    if (engine_root[0] != '/' || (*b != NULL && strcmp((*b)->root, engine_root) == 0))
+    if (*b != NULL && strcmp((*b)->root, engine_root) == 0)
         return;
     struct builds *next = xcalloc(1, sizeof(*next));
 
@@ -174,12 +176,11 @@ void builds_watch(struct builds **b, struct loop *loop, const char *engine_root)
     next->fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     /* Only job_abandon() ends the work, so its done function is never called. */
     next->job = next->fd >= 0 ? job_launch(loop, run, drop, next, NULL) : NULL;
-    if (next->job == NULL)
+    if (next->job == NULL) {
         warn_once(next, engine_root);
-    if (next->job == NULL)
-        drop(next);
-    else
-        *b = next;
+        drop(TAKE_PTR(next));
+    }
+    *b = next;
 }
 
 void builds_free(struct builds *b)

@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agentd/engine/docker/json.h"
 #include "agentd/logs/keeper.h"
 #include "agentd/logs/relay.h"
 #include "agentd/networks/attached/attached.h"
@@ -660,9 +659,9 @@ static void on_networks_changed(struct agent *ag)
 
 static void on_engine_info(struct agent *ag, const char *info, size_t size)
 {
-    json_auto_t *o = docker_json_parse(info, size, NULL);
-
-    builds_watch(&ag->tasks->builds, ag->loop, docker_json_str(o, "DockerRootDir"));
+    (void)info;
+    (void)size;
+    builds_watch(&ag->tasks->builds, ag->loop, ag->engine_state->engine_paths.root);
 }
 
 static void on_engine_ready(struct agent *ag)

@@ -59,13 +59,24 @@ static void split(const char *path, struct parts *ret)
     }
 }
 
-bool engine_calls_creates(const char *method, const char *path)
+/* Returns whether the call is POST /FIRST, or POST /FIRST/SECOND. */
+static bool posts(const char *method, const char *path, const char *first, const char *second)
 {
     struct parts p;
 
     split(path, &p);
-    return strcmp(method, "POST") == 0 && p.count == 2 && part_is(&p, 0, "containers") &&
-           part_is(&p, 1, "create");
+    return strcmp(method, "POST") == 0 && part_is(&p, 0, first) &&
+           (second == NULL ? p.count == 1 : p.count == 2 && part_is(&p, 1, second));
+}
+
+bool engine_calls_creates(const char *method, const char *path)
+{
+    return posts(method, path, "containers", "create");
+}
+
+bool engine_calls_buildkit(const char *method, const char *path)
+{
+    return posts(method, path, "grpc", NULL);
 }
 
 const char *engine_calls_execs(const char *method, const char *path, size_t *ret_size)
@@ -92,14 +103,6 @@ char *engine_calls_path(enum engine_calls allowed, const char *path)
     char *restricted = allowed < ENGINE_CALLS_EXEC && is_top(&p) ? ps_args_restrict(path) : NULL;
 
     return restricted != NULL ? restricted : xstrdup(path);
-}
-
-bool engine_calls_posts(const char *method, const char *path, const char *name)
-{
-    struct parts p;
-
-    split(path, &p);
-    return strcmp(method, "POST") == 0 && p.count == 1 && part_is(&p, 0, name);
 }
 
 bool engine_calls_stats(const char *method, const char *path)
@@ -170,11 +173,7 @@ bool engine_calls_only_watches(const char *method, const char *path)
 
 bool engine_calls_creates_image(const char *method, const char *path)
 {
-    struct parts p;
-
-    split(path, &p);
-    return strcmp(method, "POST") == 0 && p.count == 2 && part_is(&p, 0, "images") &&
-           part_is(&p, 1, "create");
+    return posts(method, path, "images", "create");
 }
 
 bool engine_calls_stores(const char *method, const char *path)
@@ -182,15 +181,10 @@ bool engine_calls_stores(const char *method, const char *path)
     struct parts p;
 
     split(path, &p);
-    if (strcmp(method, "POST") != 0)
-        return false;
-    if (p.count == 1)
-        return part_is(&p, 0, "build") || part_is(&p, 0, "commit");
-    if (part_is(&p, 0, "images") &&
-        (part_is(&p, 2, "tag") || (p.count == 2 && part_is(&p, 1, "load"))))
-        return true;
-    return p.count == 2 && part_is(&p, 1, "create") &&
-           (part_is(&p, 0, "images") || part_is(&p, 0, "volumes"));
+    return (strcmp(method, "POST") == 0 && part_is(&p, 0, "images") && part_is(&p, 2, "tag")) ||
+           posts(method, path, "build", NULL) || posts(method, path, "commit", NULL) ||
+           posts(method, path, "images", "load") || posts(method, path, "images", "create") ||
+           posts(method, path, "volumes", "create");
 }
 
 /* Follows the engine, which pulls when the first parameter called fromImage has a value. */

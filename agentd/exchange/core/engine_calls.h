@@ -41,8 +41,7 @@ bool engine_calls_stores(const char *method, const char *path);
 bool engine_calls_pulls(const char *method, const char *path);
 /* Returns whether the call only reads or waits, so that it is of no use without its caller. */
 bool engine_calls_only_watches(const char *method, const char *path);
-/* Returns whether the call is POST /NAME. */
-bool engine_calls_posts(const char *method, const char *path, const char *name);
+bool engine_calls_buildkit(const char *method, const char *path); /* POST /grpc */
 /* Returns whether the call asks for a container's stats. */
 bool engine_calls_stats(const char *method, const char *path);
 /* Returns the name or id of the container that the call removes, as *ret_size bytes within path;

@@ -41,10 +41,10 @@ static int fd_of(struct MHD_Connection *connection)
 
 static void set_timer(const struct http_call *w, int64_t since_ns)
 {
+    if (w->connection == NULL)
+        return;
     const union MHD_ConnectionInfo *i =
-        w->connection == NULL
-            ? NULL
-            : MHD_get_connection_info(w->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+        MHD_get_connection_info(w->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
 
     if (i != NULL && i->socket_context != NULL)
         idle_entry_waits(i->socket_context, since_ns);
@@ -253,9 +253,8 @@ static void *call_new(void *ctx, const char *uri, struct MHD_Connection *connect
     w->connection = connection;
     w->uri = xstrdup(uri);
     w->c = (struct context){ .arena = &w->arena, .warnings = stderr };
-    w->request = (struct api_request){ .c = &w->c,
-                                       .registry_auth = "",
-                                       .fd = connection != NULL ? fd_of(connection) : -1 };
+    w->request = (struct api_request){ .c = &w->c, .registry_auth = "" };
+    w->request.fd = connection != NULL ? fd_of(connection) : -1;
     return w;
 }
 

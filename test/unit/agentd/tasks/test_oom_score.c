@@ -1,6 +1,7 @@
 /* test/cluster/test_build_memory.sh shows what the kernel makes of these scores. */
 #include <jansson.h>
 
+#include "agentd/tasks/builds.h"
 #include "agentd/tasks/core/container.h"
 #include "common/mem.h"
 #include "test/lib/unit.h"
@@ -34,9 +35,14 @@ static json_int_t score_of(Skep__ContainerSpec *c, bool image_volume)
     c->image = (char *)"nginx";
     ck_assert_msg(container_plan_make(&assignment, &node, &plan, &e) == 0, "%s", e.message);
     json_auto_t *body = json_loads(plan.body, 0, NULL);
+    json_t *host = json_object_get(body, "HostConfig");
 
     container_plan_deinit(&plan);
-    return json_integer_value(json_object_get(json_object_get(body, "HostConfig"), "OomScoreAdj"));
+    /* No task passes for a build's step, even with such an image and log driver. */
+    ck_assert_int_eq(json_object_set_new(body, "Image", json_string("sha256:1")), 0);
+    ck_assert_int_eq(json_object_set_new(host, "LogConfig", json_pack("{ss}", "Type", "none")), 0);
+    ck_assert(!builds_is_legacy_step(body, host));
+    return json_integer_value(json_object_get(host, "OomScoreAdj"));
 }
 
 static const struct {
@@ -77,4 +83,27 @@ TEST(a_kept_volume_of_the_image_is_data)
 
     ck_assert_int_eq(score_of(&c, false), 500);
     ck_assert_int_eq(score_of(&c, true), 0);
+}
+
+static const struct {
+    const char *image, *host;
+    bool is_step;
+} containers[] = {
+    { "sha256:1", "{}", true },
+    { "sha256:1", "{\"Binds\":null,\"VolumesFrom\":null,\"OomScoreAdj\":0}", true },
+    { "postgres", "{}", false },
+    { "sha256:1", "{\"LogConfig\":{\"Type\":\"json-file\"}}", false },
+    { "sha256:1", "{\"OomScoreAdj\":-100}", false },
+    { "sha256:1", "{\"Binds\":[\"data:/data\"]}", false },
+    { "sha256:1", "{\"Mounts\":[{\"Target\":\"/data\"}]}", false },
+    { "sha256:1", "{\"VolumesFrom\":[\"db\"]}", false },
+};
+
+TEST_LOOP(a_container_with_data_is_no_step_of_a_build, 0, ARRAY_LEN(containers))
+{
+    json_auto_t *config = json_pack("{ss}", "Image", containers[_i].image);
+    json_auto_t *host = json_pack("{s{ss}}", "LogConfig", "Type", "none");
+
+    ck_assert_int_eq(json_object_update_new(host, json_loads(containers[_i].host, 0, NULL)), 0);
+    ck_assert_int_eq(builds_is_legacy_step(config, host), containers[_i].is_step);
 }
