@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "agentd/agent.h"
-#include "agentd/checks/checks.h"
+#include "agentd/outlook/reboot.h"
 #include "common/flags.h"
 #include "common/model/host_access.h"
 #include "common/identity/join_flags.h"
@@ -565,7 +565,7 @@ int main(int argc, char **argv)
     } else if (rc == 0 && flags_bool(f, "generate-man")) {
         print_man();
     } else if (rc == 0 && flags_bool(f, "check-reboot")) {
-        checks_print_reboot(stdout);
+        reboot_print(stdout);
     } else if (rc == 0 && flags_bool(f, "version")) {
         printf("agentd version %s\n", SKEP_VERSION);
     } else {

@@ -520,6 +520,7 @@ so a very short job may show none. CPU time is also not counted while the agent 
 With over 1500 services and very long names, some services lack these two metrics.
 
 **Hosts.** The metrics of [disks, memory and reboots](nodes.md#what-needs-attention-soon) cover 250 connected nodes and 250 file systems. A mirror's have the label `mirror`, and the others `folder`.
+A mirror has them once it grows steadily, or has been on its host for 4 days. It always has `skep_mirror_free_bytes`.
 
 **Requests.** Only the leader reports `skep_route_*`, for about 1500 [routes](https.md#counts-and-latencies). A new leader counts from 0, so
 use `sum by (route) (rate(...))` over all managers.

@@ -3,37 +3,19 @@
 #include "agentd/checks/internal.h"
 
 #include <errno.h>
-#include <jansson.h>
 #include <signal.h>
-#include <sys/stat.h>
-#include <sys/utsname.h>
 
-#include "agentd/checks/checks.h"
 #include "agentd/https/routes.h"
 #include "agentd/images/space/images.h"
-#include "agentd/mirrors/mirrors.h"
-#include "agentd/session/description.h"
 #include "agentd/session/link/link.h"
 #include "agentd/tasks/tasks.h"
-#include "common/clock.h"
-#include "common/linux/job.h"
 #include "common/log.h"
 #include "common/model/node.h"
-#include "common/text.h"
-
-#define HOST_PID_NAMESPACE 0xEFFFFFFC /* the kernel gives the first one this inode */
-
-struct reboot_check {
-    struct agent *ag;
-    struct job *job;
-    struct reboot_need need;
-};
 
 struct checks {
     struct loop_timer timer;
     struct engine_check engine;
     struct disk_check disk;
-    struct reboot_check *reboot; /* its job may outlive the agent */
     Skep__Symptom__Cause causes[CHECK_KINDS];
 };
 
@@ -95,43 +77,6 @@ static void find_vanished(struct agent *ag, bool engine_is_silent, uint64_t now_
     }
 }
 
-static struct reboot_need find_reboot_need(void)
-{
-    struct utsname host = {};
-    struct stat pids = {};
-    struct boot b = { .root = "", .now_ns = clock_wall_ns() };
-
-    b.booted_ns = b.now_ns - (int64_t)clock_now_ms() * TEXT_NS_PER_MS;
-    if (uname(&host) == 0 && stat("/proc/self/ns/pid", &pids) == 0 &&
-        pids.st_ino == HOST_PID_NAMESPACE)
-        b.release = host.release;
-    return reboot_find_need(&b);
-}
-
-void checks_print_reboot(FILE *out)
-{
-    const struct reboot_need need = find_reboot_need();
-    CLEANUP_FREE char *loss = next_kernel_loss();
-    json_auto_t *o = json_pack("{sbssss}", "Needed", need.since_ns != 0, "Reason", need.reason,
-                               "LosesMirrors", loss);
-
-    (void)json_dumpf(o, out, 0);
-}
-
-static void check_reboot(void *ctx, struct job *job)
-{
-    (void)job; /* it is short, unless it cannot be canceled */
-    ((struct reboot_check *)ctx)->need = find_reboot_need();
-}
-
-static void on_reboot_checked(void *ctx)
-{
-    struct reboot_check *r = ctx;
-
-    r->job = NULL;
-    description_set_reboot(r->ag->description, r->need.since_ns, r->need.reason);
-}
-
 static void tick(void *ctx, uint64_t now_ms)
 {
     struct agent *ag = ctx;
@@ -139,8 +84,6 @@ static void tick(void *ctx, uint64_t now_ms)
 
     loop_timer_set(ag->loop, &c->timer, now_ms + CHECKS_TICK_MS, tick, ag);
     disk_check_tick(&c->disk, ag->loop, ag->ids->member ? images_engine_folder(ag->images) : "");
-    if (c->reboot->job == NULL)
-        c->reboot->job = job_launch(ag->loop, check_reboot, on_reboot_checked, c->reboot, NULL);
     take(ag, HOST_CHECK(DISK), c->disk.fault);
     take(ag, HOST_CHECK(ENGINE), engine_check_tick(&c->engine, ag->o.engine_socket));
     take(ag, HOST_CHECK(PROXY), routes_check_tick(ag->routes));
@@ -161,11 +104,6 @@ static void init(struct agent *ag)
 {
     ag->checks = xcalloc(1, sizeof(*ag->checks));
     ag->checks->engine.docker.fd = ag->checks->engine.containerd.fd = -1;
-    ag->checks->reboot = xcalloc(1, sizeof(*ag->checks->reboot));
-    ag->checks->reboot->ag = ag;
-    /* The first description must not say that no reboot is needed before that is known. */
-    check_reboot(ag->checks->reboot, NULL);
-    on_reboot_checked(ag->checks->reboot);
     loop_timer_set(ag->loop, &ag->checks->timer, loop_now_ms(ag->loop), tick, ag);
 }
 
@@ -175,10 +113,6 @@ static void deinit(struct agent *ag)
     mem_cleanup_close(&ag->checks->engine.docker.fd);
     mem_cleanup_close(&ag->checks->engine.containerd.fd);
     disk_check_deinit(&ag->checks->disk);
-    if (ag->checks->reboot->job != NULL)
-        job_abandon(ag->checks->reboot->job, 0, free);
-    else
-        free(ag->checks->reboot);
     free(ag->checks);
 }
 

@@ -31,17 +31,4 @@ struct disk_check {
 void disk_check_tick(struct disk_check *c, struct loop *loop, const char *folder);
 void disk_check_deinit(struct disk_check *c);
 
-/* reboot.c */
-struct boot {
-    const char *root;
-    const char *release; /* of the running kernel; NULL in a container, which boots none */
-    int64_t booted_ns, now_ns;
-};
-struct reboot_need {
-    int64_t since_ns; /* 0: none */
-    char reason[256];
-};
-/* It may block. Any thread. */
-struct reboot_need reboot_find_need(const struct boot *b);
-
 #endif

@@ -7,13 +7,13 @@
 
 #include "common/mem.h"
 
-enum { HEAD_BYTES = 512, PPM = 1000000 };
+enum { HEAD_BYTES = 4096, PPM = 1000000 };
 /* Memory is low below both limits. Time with enough of it counts six times against that. */
 enum { LOW_PERCENT = 10, LOW_KIB = 2 << 20, RECOVERY = 6, STEP_MS_MAX = 60 * 1000 };
 /* The columns of /proc/stat. The guests' time, which follows them, is included in the first two. */
 enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, STEAL, COLUMNS };
 
-/* The figures are in the first lines of both files. */
+/* The figures are in the first lines of the files. */
 static bool read_head(const char *proc, const char *name, char ret[HEAD_BYTES])
 {
     CLEANUP_FREE char *path = xasprintf("%s/%s", proc, name);
@@ -66,12 +66,16 @@ static bool sample_cpu(struct host_usage *u, const char *proc)
 
 static bool sample_memory(struct host_usage *u, const char *proc, uint64_t step_ms)
 {
-    uint64_t total_kib = 0, available_kib = 0;
+    uint64_t total_kib = 0, available_kib = 0, arc[2] = {}, arc_min[2] = {}; /* type and value */
     char text[HEAD_BYTES];
 
     if (!read_head(proc, "meminfo", text) || !numbers_after(text, "MemTotal:", &total_kib, 1) ||
         !numbers_after(text, "MemAvailable:", &available_kib, 1))
         return false;
+    /* ZFS gives its cache back down to c_min, but the kernel counts all of it as used. */
+    if (read_head(proc, "spl/kstat/zfs/arcstats", text) && numbers_after(text, "\nsize ", arc, 2) &&
+        numbers_after(text, "\nc_min ", arc_min, 2))
+        available_kib += (arc[1] - MIN(arc_min[1], arc[1])) / 1024;
     u->result.memory_bytes = (total_kib - MIN(available_kib, total_kib)) * 1024;
     u->result.memory_available_bytes = MIN(available_kib, total_kib) * 1024;
     if (available_kib < MIN(total_kib / 100 * LOW_PERCENT, (uint64_t)LOW_KIB))

@@ -157,10 +157,9 @@ groups:
 
   - name: problems
     rules:
-      # These are notices, which SkepProblem leaves out.
       - alert: SkepNeedsAttentionSoon
         expr: >-
-          max by (code, kind, name, id) (skep_problem{
+          max by (code, kind, name, id) (skep_upcoming{
             code=~"node-disk-filling|mirror-full-soon|node-memory-short|node-reboot-pending|image-outdated"
           })
         for: 15m

@@ -7,7 +7,6 @@
 #include "common/model/compose_rules.h"
 #include "common/utf8.h"
 #include "managerd/access/core/access.h"
-#include "managerd/health/core/problems/problems.h"
 #include "managerd/model/spec.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
@@ -360,13 +359,20 @@ void object_metrics_write_problems(struct exposition *x, const Skep__ProblemList
 
     exposition_family(
         x, "skep_problem",
-        "1 for each open problem and notice that ctl status lists. Only the leader reports this.");
-    for (size_t i = 0; i < list->n_open + list->n_upcoming; i++) {
-        const Skep__Problem *p = problems_at(list, i);
+        "1 for each open problem that ctl status lists. Only the leader reports this.");
+    for (size_t i = 0; i < list->n_open; i++) {
+        const Skep__Problem *p = list->open[i];
 
         copy_label(p->name, name);
         exposition_sample(x, 1, "code", p->code, "severity", severities[p->severity], "kind",
                           p->kind, "name", name, "id", p->id, NULL);
+    }
+    exposition_family(x, "skep_upcoming", "1 for each notice of what needs attention soon.");
+    for (size_t i = 0; i < list->n_upcoming; i++) {
+        const Skep__Problem *p = list->upcoming[i];
+
+        copy_label(p->name, name);
+        exposition_sample(x, 1, "code", p->code, "kind", p->kind, "name", name, "id", p->id, NULL);
     }
     exposition_value(x, "skep_problems_open",
                      "Open problems, including those beyond the limit of the list.",

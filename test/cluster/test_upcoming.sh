@@ -48,7 +48,7 @@ check "it grows" fill grow shop_data
 eventually 90 "status names it" status_has "$grows"
 check "and exits with 0" ctl status
 says "a metric has the forecast" '^skep_node_disk_full_in_seconds\{node="m1".*folder="/var/lib/docker/volumes",mirror=""\} [1-9]' ctl metrics
-says "another one has the notice" '^skep_problem\{code="node-disk-filling",severity="notice"' ctl metrics
+says "another one has the notice" '^skep_upcoming\{code="node-disk-filling"' ctl metrics
 eventually 30 "the receiver hears of a disk" heard '"node-disk-filling"'
 check "the manager restarts" eval 'lab stop m1 managerd && lab start m1 managerd'
 check "hours get their real length" lab exec m1 sed -i /^forecast-hour/d /etc/skep/agentd.conf

@@ -158,6 +158,7 @@ size_t history_add(struct history *h, const struct disk_sample *s, struct foreca
     } else if (begins_hour) {
         memmove(h->hours + 1, h->hours, sizeof(h->hours) - sizeof(h->hours[0]));
         h->seconds %= HOUR_S;
+        h->age_hours++;
         now[FORECAST_LOW] = now[FORECAST_HIGH] = s->used_bytes;
     }
     h->seconds += s->seconds;
@@ -166,6 +167,7 @@ size_t history_add(struct history *h, const struct disk_sample *s, struct foreca
     const bool has_new_user = note_users(h, s);
 
     *ret = predict(h, s);
+    ret->is_early = h->age_hours < 4 * DAY && ret->bytes_per_hour == 0;
     h->was_filling = ret->is_filling;
     return is_new || begins_hour || has_new_user ? sizeof(*h) : offsetof(struct history, hours[1]);
 }

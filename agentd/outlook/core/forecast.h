@@ -10,9 +10,7 @@
 enum { FORECAST_HOURS = 12 * 24, FORECAST_USERS = 16, FORECAST_NAME_BYTES = 256 };
 /* A disk fills from the first on, and until the second, so that its notice does not flap. */
 enum { FORECAST_NOTICE_DAYS = 7, FORECAST_QUIET_DAYS = 10 };
-#define FORECAST_LOGS                                                                              \
-    "/logs" /* the user that stands for all containers' logs; no volume's name                     \
-             */
+#define FORECAST_LOGS "/logs" /* the user for all containers' logs; no volume's name */
 
 /* The columns of an hour: the least and the most used bytes, and then each user's last size. */
 enum { FORECAST_LOW, FORECAST_HIGH, FORECAST_USER, FORECAST_COLUMNS = 2 + FORECAST_USERS };
@@ -20,7 +18,7 @@ enum { FORECAST_LOW, FORECAST_HIGH, FORECAST_USER, FORECAST_COLUMNS = 2 + FORECA
 /* This is also the format of a file, so any content is safe. Zeroes are an empty history. */
 struct history {
     uint32_t format, seconds; /* of the current hour */
-    uint64_t was_filling;
+    uint32_t was_filling, age_hours;
     uint64_t hours[FORECAST_HOURS][FORECAST_COLUMNS]; /* the current one first */
     char names[FORECAST_USERS][FORECAST_NAME_BYTES];
 };
@@ -37,8 +35,8 @@ struct disk_sample {
 };
 struct forecast {
     double bytes_per_hour, hours_left; /* both 0: it does not grow steadily */
-    bool is_filling;
-    const char *grower; /* points into the history; "": it is not known */
+    bool is_filling, is_early;         /* too early to say that it does not grow */
+    const char *grower;                /* points into the history; "": it is not known */
 };
 
 /* Returns how many bytes at the start of h may have changed. */

@@ -70,10 +70,9 @@ void find_in_outlooks(struct scan *s, const void *object)
         if (h->usage != NULL && h->usage->memory_short)
             scan_refer(s,
                        scan_report(s, PROBLEM_NODE_MEMORY_SHORT, "is short of memory",
-                                   "Only %s of %s is available, so the kernel may soon end a task",
-                                   scan_bytes(s, h->usage->memory_available_bytes),
-                                   scan_bytes(s, h->usage->memory_available_bytes +
-                                                     h->usage->memory_bytes)),
+                                   "Little memory has been available for half an hour, so the "
+                                   "kernel may end a task. %s is available now",
+                                   scan_bytes(s, h->usage->memory_available_bytes)),
                        "docker stats --no-stream" ON_HOST, s->name);
     }
 }

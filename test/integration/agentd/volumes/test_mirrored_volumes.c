@@ -390,15 +390,22 @@ TEST(a_part_of_a_stored_folder_is_mounted_from_the_mirror)
     let_go();
 }
 
-TEST(the_history_of_its_volumes_is_on_the_mirror)
+TEST(the_history_of_its_volumes_stays_off_the_mirror)
 {
+    const char *enter = arena_printf(&arena, "cd $OLDPWD; cd %s; ", options.state_dir);
+
     agent_crash();
     options.forecast_hour_ms = 1000;
+    sh(arena_printf(&arena,
+                    "%s touch -d '31 days ago' other disk-history-old; "
+                    "touch -d '29 days ago' disk-history-kept",
+                    enter));
     agent_start();
     run_on_mirror();
-    UNTIL(holds("grep -sqzx db disk/disk-history"));
-    sh(arena_printf(&arena, "(cd $OLDPWD; cat %s/disk-history-*) >own; ! grep -qzx db own",
-                    options.state_dir));
+    UNTIL(holds(arena_printf(&arena, "%s grep -sqzx db disk-history-*", enter)));
+    sh(arena_printf(&arena, "%s test -e other -a -e disk-history-kept -a ! -e disk-history-old",
+                    enter));
+    sh("! ls disk | grep history");
 }
 
 TEST(a_pruned_stub_loses_nothing)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "agentd/session/host_usage.h"
 #include "managerd/https/core/proxy_version.h"
@@ -85,6 +86,28 @@ TEST(memory_is_short_only_after_longer_than_a_build)
     ck_assert(is_short_after(&u, proc, 2, 2000)); /* as after a kill, before it grows again */
     ck_assert(is_short_after(&u, proc, 1, 350));
     ck_assert(!is_short_after(&u, proc, 5, 2000));
+    tmpdir_remove(proc);
+}
+
+TEST(the_cache_of_zfs_counts_as_available)
+{
+    static const char *const folders[] = { "spl", "spl/kstat", "spl/kstat/zfs" };
+    char *proc = tmpdir_new_in_memory();
+    CLEANUP_FREE char *arc =
+        xasprintf("%2500s\nc_min    4    1024\nsize     4    1049600\ndata_size 4    7\n", "");
+    struct host_usage u = {};
+
+    for (size_t i = 0; i < ARRAY_LEN(folders); i++) {
+        CLEANUP_FREE char *path = xasprintf("%s/%s", proc, folders[i]);
+
+        ck_assert_int_eq(mkdir(path, 0700), 0);
+    }
+    write_proc(proc, "spl/kstat/zfs/arcstats", arc);
+    write_proc(proc, "meminfo", "MemTotal: 2000 kB\nMemAvailable: 6 kB\n");
+    write_proc(proc, "stat", "cpu  1 0 0 0 0 0 0 0\n");
+    (void)host_usage_get(&u, proc, 0);
+    write_proc(proc, "stat", "cpu  2 0 0 0 0 0 0 0\n");
+    ck_assert_uint_eq(host_usage_get(&u, proc, 5000)->memory_available_bytes, 1030 << 10);
     tmpdir_remove(proc);
 }
 

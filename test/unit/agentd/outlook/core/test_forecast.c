@@ -184,6 +184,18 @@ TEST(the_notice_ends_when_the_growth_has_stopped)
     ck_assert(o.last >= d.until && o.last <= d.until + 3 * DAY);
 }
 
+TEST_LOOP(a_short_history_without_growth_proves_nothing, 0, 2)
+{
+    CLEANUP_FREE struct history *h = xcalloc(1, sizeof(*h));
+    struct forecast f;
+
+    for (uint64_t hour = 0; hour < WEEK; hour++) {
+        (void)history_add(h, &(struct disk_sample){ 3600, hour * (uint64_t)_i, 9999, NULL, 0 }, &f);
+        if (hour % DAY == 0)
+            ck_assert_int_eq(f.is_early, hour < (_i == 0 ? 4 * DAY : 2 * DAY));
+    }
+}
+
 TEST(a_volume_that_grows_displaces_smaller_ones)
 {
     CLEANUP_FREE struct history *h = xcalloc(1, sizeof(*h));

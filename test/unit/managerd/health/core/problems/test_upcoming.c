@@ -71,6 +71,13 @@ TEST(a_notice_says_when_a_disk_is_full_and_what_grows)
         first_at(0)->detail, "The mirror will be full very soon, mostly from volume shop_data."));
 }
 
+TEST(a_notice_of_memory_is_true_while_it_fades)
+{
+    disk->filling = false;
+    with(health.nodes[0]->usage, "memory_short=true memory_available_bytes=2147483648");
+    ck_assert_ptr_nonnull(strstr(first_at(0)->explanation, "a task. 2GiB is available now."));
+}
+
 TEST(a_notice_keeps_its_start_and_is_recent_after_its_end)
 {
     (void)first_at(0);
@@ -108,6 +115,7 @@ TEST(hosts_and_mirrors_have_metrics)
         "full_in_seconds{node=\"m1\",node_id=\"n1\",folder=\"/var\",mirror=\"\"} 270000\n",
         "memory_available_bytes{node=\"m1\",node_id=\"n1\"} 77\n",
         "reboot_needed_timestamp_seconds{node=\"m1\",node_id=\"n1\"} 3240000\n",
+        "skep_upcoming{code=\"node-disk-filling\",kind=\"node\",name=\"m1\",id=\"n1\"} 1\n",
     };
     CLEANUP_FREE char *text = NULL;
     size_t size = 0;
@@ -115,7 +123,10 @@ TEST(hosts_and_mirrors_have_metrics)
 
     with(health.nodes[0], "forecasts[1].mirror_id=d forecasts[1].size_bytes=9");
     object_metrics_write_hosts(&x, f.s, &health);
+    (void)first_at(0);
+    object_metrics_write_problems(&x, p.list);
     ck_assert_int_eq(fclose(x.out), 0);
+    ck_assert_ptr_null(strstr(text, "skep_problem{code=\"node-disk-filling"));
     for (size_t i = 0; i < ARRAY_LEN(samples); i++)
         ck_assert_msg(strstr(text, samples[i]) != NULL, "no %s in %s", samples[i], text);
     ck_assert_ptr_null(strstr(text, "full_in_seconds{node=\"m1\",node_id=\"n1\",folder=\"\""));

@@ -1,15 +1,18 @@
-/* Finds out whether an installed update waits for a reboot. */
-#include "agentd/checks/internal.h"
+#include "agentd/outlook/reboot.h"
 
 #include <fcntl.h>
+#include <jansson.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 
 #include "agentd/mirrors/mirrors.h"
 #include "agentd/session/core/plain.h"
 #include "common/buf.h"
+#include "common/clock.h"
 #include "common/text.h"
 
+#define HOST_PID_NAMESPACE 0xEFFFFFFC /* the kernel gives the first one this inode */
 enum { PACKAGES_BYTES_MAX = 1 << 20 };
 
 /* Returns 0 for a missing file. Packages bring their own modification times, and each further
@@ -50,4 +53,27 @@ struct reboot_need reboot_find_need(const struct boot *b)
             plain_format(n.reason, sizeof(n.reason), "the kernel %s", next);
     }
     return n;
+}
+
+struct reboot_need reboot_find_own_need(void)
+{
+    struct utsname host = {};
+    struct stat pids = {};
+    struct boot b = { .root = "", .now_ns = clock_wall_ns() };
+
+    b.booted_ns = b.now_ns - (int64_t)clock_now_ms() * TEXT_NS_PER_MS;
+    if (uname(&host) == 0 && stat("/proc/self/ns/pid", &pids) == 0 &&
+        pids.st_ino == HOST_PID_NAMESPACE)
+        b.release = host.release;
+    return reboot_find_need(&b);
+}
+
+void reboot_print(FILE *out)
+{
+    const struct reboot_need need = reboot_find_own_need();
+    CLEANUP_FREE char *loss = next_kernel_loss();
+    json_auto_t *o = json_pack("{sbssss}", "Needed", need.since_ns != 0, "Reason", need.reason,
+                               "LosesMirrors", loss);
+
+    (void)json_dumpf(o, out, 0);
 }

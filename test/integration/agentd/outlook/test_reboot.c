@@ -1,7 +1,7 @@
 /* Checks which changes of a host's files ask for a reboot. */
 #include <sys/stat.h>
 
-#include "agentd/checks/internal.h"
+#include "agentd/outlook/reboot.h"
 #include "common/spawn.h"
 #include "common/text.h"
 #include "test/lib/tmpdir.h"
