@@ -152,7 +152,8 @@ class Laptop:
         """Runs a command in a context that names the managers. machine.sh stands in for the hosts' systems."""
         programs = self.folder / 'programs'
         env = self.lab.env | {'HOME': str(self.folder), 'XDG_CONFIG_HOME': str(self.folder / 'with-ssh'),
-                              'PATH': f'{programs}:{os.environ["PATH"]}', 'SEARCH_REBOOTS': str(self.folder / 'reboots')}
+                              'PATH': f'{programs}:{os.environ["PATH"]}',
+                              'SEARCH_REBOOTS': str(self.folder / 'reboots')}
         ctl, began = [f'{env["SKEP_BUILD"]}/ctl'], time.time()
         with self.lock:
             if not programs.exists():

@@ -1,7 +1,7 @@
 #!/usr/bin/python
 """An Ansible module that decides whether a host reboots in its turn of `ctl cluster patch`.
 
-With `decides`, it writes the decision to the file `record`, where it stands: the ID of the boot that is to end, or nothing.
+With `decides`, it writes a lasting decision to the file `record`: the ID of the boot that is to end, or nothing.
 With `skips`, the decision is against a reboot, whatever was decided before.
 It reports as `due` whether that reboot is still to come. With `mirrors`, it refuses a kernel that lacks their module.
 """
