@@ -23,7 +23,7 @@ empty) store=overlay2 ;;
 esac
 
 NODE_PACKAGES=(systemd systemd-sysv dbus openssh-server iproute2 nftables procps curl docker.io rsync tzdata haproxy uacme restic
-    drbd-utils e2fsprogs ca-certificates python3-minimal)
+    drbd-utils e2fsprogs ca-certificates python3)
 [ "$system" = debian12 ] || NODE_PACKAGES+=(docker-cli tzdata-legacy)
 # A real machine has these beside its kernel, where a container has none of them.
 KERNEL_TOOLS='kmod udev apparmor wireguard-tools'
