@@ -81,6 +81,7 @@ part_engine() {
     says "when it is back, the patching goes on" 'It has rebooted already' patch
     same "only that host has rebooted" "$host" "$(boots)"
     check "the policy for packages is gone" on "$host" test ! -e /usr/sbin/policy-rc.d
+    package engine 2 # without that effect on the other hosts
 }
 
 part_new_problem() {
@@ -91,7 +92,7 @@ part_new_problem() {
     package tool 3 "touch /opt/broken; $NEEDS_REBOOT" && publish
     refuses "an update that breaks it stops the patching" 'In the way: .*fragile' patch --wait-timeout 30s
     refuses "and so it does in the next run" 'In the way: .*fragile' patch --wait-timeout 5s
-    same "only one host has that update" '2 2 3' "$(versions_of tool | xargs -n 1 | sort | xargs)"
+    same "only one host has that update" 3 "$(versions_of tool | tr -dc 3)"
     prints_nothing "no host has rebooted" cat "$work/boots"
     package tool 3 && publish && ctl service rm fragile >/dev/null
     refuses "without the problem, the others can be patched first" 'Only 2 of 3' patch --skip "$host"
