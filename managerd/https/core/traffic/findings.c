@@ -126,8 +126,10 @@ static void judge(const struct subject *s, const struct route_traffic *r, Skep__
     const struct outcomes watched = watch_outcomes(w);
     /* A service that still starts is expected to lack tasks, but not for long. */
     const bool is_expected = s->health == HEALTH_PENDING && outcomes_lack_task(&watched);
+    /* A script may ask right after its own stop or update, so that gap ends with the new task. */
+    const bool is_over = s->health != HEALTH_PENDING && outage_was_planned(s->counted, &r->outage);
     const bool is_outage = (is_expected || state_of(w) == TRAFFIC_STATE(FINE)) &&
-                           outage_goes_on(s->counted, &r->outage);
+                           outage_is_long(&r->outage) && !is_over;
     const struct outcomes seen = is_outage ? r->outage.seen : watched;
     uint64_t failed = outcomes_failed(&seen);
 
@@ -162,7 +164,7 @@ bool traffic_may_fail(const struct traffic *t, const char *service_id)
 
         for (size_t k = 0; r != NULL && k < TRAFFIC_HOSTS_MAX; k++)
             failing = failing || state_of(&r->watch) != TRAFFIC_STATE(FINE) ||
-                      outage_goes_on(service, &r->outage) ||
+                      outage_is_long(&r->outage) ||
                       (state_of(&r->hosts[k].watch) != TRAFFIC_STATE(FINE) &&
                        r->hosts[k].watch.mostly_since_ms != 0);
     }

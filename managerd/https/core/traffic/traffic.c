@@ -278,13 +278,16 @@ static void extend_outage(struct outage *outage, const struct outcomes *o,
     }
 }
 
-/* A script may ask right after its own stop or update, so that gap ends with the new task. */
-bool outage_goes_on(const struct service_traffic *service, const struct outage *o)
+bool outage_is_long(const struct outage *o)
 {
-    const bool is_planned = o->lacks_task && service->changed_ms + OUTAGE_MS > o->since_ms;
-
     return outcomes_sure_failures(&o->seen) >= OUTAGE_FAILURES &&
-           o->last_ms - o->since_ms >= OUTAGE_MS && (!is_planned || outlasts_changes(service, o));
+           o->last_ms - o->since_ms >= OUTAGE_MS;
+}
+
+bool outage_was_planned(const struct service_traffic *service, const struct outage *o)
+{
+    return o->lacks_task && service->changed_ms + OUTAGE_MS > o->since_ms &&
+           !outlasts_changes(service, o);
 }
 
 static void watch_host(struct route_traffic *r, const char *node_id, const struct outcomes *o,
@@ -377,7 +380,7 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
             r->traffic = xcalloc(1, sizeof(*r->traffic));
         extend_outage(&r->traffic->outage, &o, m, now_ms);
         excuse(&o, service, m->failure_age_ms, now_ms);
-        if (is_judged(s, m->service_id) || outage_goes_on(service, &r->traffic->outage))
+        if (is_judged(s, m->service_id) || outage_is_long(&r->traffic->outage))
             least_ms = PAUSE_MS_JUDGED;
         traffic_counts_add(&r->traffic->total, &c);
         traffic_history_add(&r->traffic->history, &c, m->age_ms, now_ms);

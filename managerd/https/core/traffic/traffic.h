@@ -70,7 +70,9 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
 void traffic_advance(struct traffic *t, uint64_t now_ms);
 
 /* Tells whether the failures are so many and so far apart that only a served request ends them. */
-bool outage_goes_on(const struct service_traffic *service, const struct outage *o);
+bool outage_is_long(const struct outage *o);
+/* Tells whether a user's stop or update explains all the failures. */
+bool outage_was_planned(const struct service_traffic *service, const struct outage *o);
 /* Returns the requests of all routes through the host's proxy. Failures that another host's proxy
  * would have met too count as served. */
 const struct recent *traffic_of_host(const struct traffic *t, const char *node_id);

@@ -296,6 +296,24 @@ TEST(a_slow_replacement_of_the_only_task_is_only_a_warning)
     ck_assert_uint_gt(load(20, 0, 50, BY_PROXY(503, NO_TASK)), 0);
 }
 
+/* On a busy host, the new task reports its progress again and again. */
+TEST(a_long_gap_in_an_update_is_a_warning_until_the_new_task_runs)
+{
+    change(SKEP__KIND__KIND_SERVICE, "s1", "spec.task.force_update=1");
+    change(SKEP__KIND__KIND_TASK, "t1", "desired_state=TASK_SHUTDOWN status.state=TASK_SHUTDOWN");
+    ck_assert_int_eq(fixture_add(&f, with(fixture_task(&f, "t2", "s1", 1),
+                                          "node_id=n1 desired_state=TASK_RUNNING")),
+                     0);
+    for (unsigned i = 0; i < 15; i++) {
+        change(SKEP__KIND__KIND_TASK, "t2", "status.state=TASK_STARTING");
+        (void)load(2, 0, 4, BY_PROXY(503, NO_TASK));
+    }
+    ck_assert(traffic_may_fail(&traffic, "s1"));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
+    change(SKEP__KIND__KIND_TASK, "t2", "status.state=TASK_RUNNING");
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
+}
+
 /* After a reboot the task may run, and still let every request hang. */
 TEST_LOOP(a_task_that_returns_does_not_end_a_long_outage_before_a_request_is_served, 0, 2)
 {
