@@ -82,6 +82,9 @@ static void find_in_problems(struct finder *f, const Skep__ProblemListResponse *
         const Skep__Problem *p = list->open[i];
         const char *key = arena_printf(f->a, "%s %s", p->code, p->id);
 
+        /* An update may repair that kernel, and the host itself refuses to reboot into it. */
+        if (strcmp(p->code, "node-reboot-unsafe") == 0)
+            continue;
         if (p->severity == SKEP__PROBLEM__SEVERITY__WARNING)
             note(f, PATCH_TOLERATES_MINOR, key, problem_headline(f->a, p));
         else if (problem_is_fault(p) || strcmp(p->code, "restore-running") == 0)

@@ -109,6 +109,7 @@ TEST(an_old_warning_is_tolerated_until_it_becomes_critical)
 
     ck_assert_str_eq(obstacles(PATCH_TOLERATES_MINOR), "");
     add_problem("notice", SEVERITY(NOTICE));
+    add_problem("node-reboot-unsafe", SEVERITY(WARNING));
     ck_assert_str_eq(obstacles(PATCH_TOLERATES_NONE), "");
     add_problem("new", SEVERITY(WARNING));
     ck_assert_str_eq(obstacles(PATCH_TOLERATES_NONE), "the cluster new");
