@@ -144,8 +144,8 @@ static int compare_names(const void *a, const void *b)
 
 static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
 {
-    static const char *const states[] = { "not known", "up to date", "outdated",
-                                          "not known", "pinned",     "built" };
+    static const char *const states[] = { "not known", "up to date", "outdated", "pinned",
+                                          "built" };
     json_t *rows = json_array();
 
     if (list->n_services > 0)
