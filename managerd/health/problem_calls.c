@@ -14,6 +14,7 @@
 #include "managerd/mirrors/core/keeper.h"
 #include "managerd/store/each.h"
 #include "managerd/store/levels.h"
+#include "managerd/model/patch_turn.h"
 #include "managerd/tasks/part.h"
 
 enum { CHECK_INTERVAL_MS = 5000 };
@@ -218,6 +219,17 @@ static char *advice_on_logs(struct incoming *in)
                     "'--log-limit none' ends this notice.");
 }
 
+static char *advice_on_patching(struct arena *a, const struct store *s)
+{
+    const Skep__PatchTurn *turn = patch_turn_of(s);
+
+    return turn == NULL ? NULL
+                        : arena_printf(a,
+                                       "The patching of %s has not ended. Unless 'ctl cluster "
+                                       "patch' is still running, repeat it.",
+                                       object_name(&store_node(s, turn->node_id)->base));
+}
+
 /* Only an admin can follow the advice. */
 static void add_advice(struct incoming *in, Skep__ProblemListResponse *list)
 {
@@ -226,7 +238,8 @@ static void add_advice(struct incoming *in, Skep__ProblemListResponse *list)
 
     if (calls_check_rights(in, &who, &(struct err){ 0 }) < 0 || who.role != ACCESS_ADMIN)
         return;
-    char *all[] = { advice_on_logs(in), proxy_version_advice(&in->arena, &env) };
+    char *all[] = { advice_on_logs(in), proxy_version_advice(&in->arena, &env),
+                    advice_on_patching(&in->arena, env.store) };
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         if (all[i] != NULL)

@@ -73,7 +73,8 @@ part_engine() {
     eventually 60 "$host installs a new engine" on "$host" test -e /var/cache/engine-kept
     check "the laptop is lost meanwhile" kill -9 -- "-$(<"$work/lost.pid")"
     same "the package could not restart the engine" 1 "$(on "$host" cat /var/cache/engine-kept)"
-    says "a dry run names the host" "patching of $host has begun" patch --dry-run
+    says "status names the host" "patching of $host has not ended" laptop 'ctl status 2>&1'
+    says "and so does a dry run" "patching of $host has begun" patch --dry-run
     touch "$work/$host.stays-off"
     refuses "the next run reboots it, and it does not come back" 'has not come back' patch --wait-timeout 60s
     refuses "a further run waits for it, even with --force" "node $host is not ready" patch --force --wait-timeout 5s

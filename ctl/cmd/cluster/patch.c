@@ -251,7 +251,9 @@ static int complete_turn(struct patcher *p, struct err *e)
     enum { STEP_UPDATE, STEP_REBOOT, STEP_END };
     int rc = 0;
 
-    (void)fprintf(p->c->out, "Patch %s\n", n != NULL ? n->name : p->node.s);
+    (void)fprintf(p->c->out, "%s %s\n",
+                  p->is_inherited ? "Complete the earlier patching of" : "Patch",
+                  n != NULL ? n->name : p->node.s);
     for (int step = strings_has(&p->skipped, p->node.s) ? STEP_REBOOT : STEP_UPDATE;
          rc == 0 && step <= STEP_END; step++) {
         rc = await_cluster(p, step == STEP_UPDATE ? 0 : SETTLE_MS, e);
@@ -361,7 +363,7 @@ static int begin(struct patcher *p, struct patch_state *s, struct err *e)
 static int patch_all(struct patcher *p)
 {
     struct ctl *c = p->c;
-    struct patch_state s = { 0 };
+    struct patch_state s = { .node_id = p->node.s };
     struct err e = { 0 };
     size_t patched = 0;
     int rc = connect_to_managers(&p->lookup, &e);
@@ -370,7 +372,7 @@ static int patch_all(struct patcher *p)
         rc = begin(p, &s, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    const Skep__Node **order = patch_order(&c->arena, &s.view);
+    const Skep__Node **order = patch_order(&c->arena, &s);
 
     for (size_t i = 0; rc == 0 && i < s.view.nodes.count; i++) {
         rc = patch_node(p, order[i], &e);
@@ -441,7 +443,7 @@ static int show_plan(struct patcher *p)
 
     if (rc < 0)
         return ctl_error(c, rc, &e);
-    const Skep__Node **order = patch_order(&c->arena, &s.view);
+    const Skep__Node **order = patch_order(&c->arena, &s);
     json_auto_t *rows = json_array();
 
     for (size_t i = 0; rc == 0 && i < s.view.nodes.count; i++)

@@ -162,8 +162,9 @@ static int rank_of(const struct volume_view *view, const Skep__Node *n)
     return n->manager == NULL ? 0 : 1 + n->manager->leader;
 }
 
-const Skep__Node **patch_order(struct arena *a, const struct volume_view *view)
+const Skep__Node **patch_order(struct arena *a, const struct patch_state *s)
 {
+    const struct volume_view *view = &s->view;
     size_t count = view->nodes.count;
     struct ranked *ranked = arena_array(a, count + 1, sizeof(*ranked));
     const Skep__Node **order = arena_array(a, count + 1, sizeof(Skep__Node *));
@@ -171,7 +172,7 @@ const Skep__Node **patch_order(struct arena *a, const struct volume_view *view)
     for (size_t i = 0; i < count; i++) {
         const Skep__Node *n = view->nodes.items[i]->node;
 
-        ranked[i] = (struct ranked){ n, rank_of(view, n) };
+        ranked[i] = (struct ranked){ n, strcmp(n->id, s->node_id) == 0 ? -1 : rank_of(view, n) };
     }
     qsort(ranked, count, sizeof(*ranked), compare_ranked);
     for (size_t i = 0; i < count; i++)

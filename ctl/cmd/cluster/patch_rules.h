@@ -25,9 +25,9 @@ struct patch_state {
  * its key is in *known. Those that are tolerated get their keys added there. */
 struct strings patch_obstacles(struct arena *a, const struct patch_state *s,
                                enum patch_tolerance tolerance, struct strings *known);
-/* Returns the nodes in their order. A mirror's active host comes last, so that the mirror changes
- * sides only once, and the leader before it, so that there are few elections. */
-const Skep__Node **patch_order(struct arena *a, const struct volume_view *view);
+/* Returns the nodes in their order, which begins with the one whose turn it is. A mirror's active
+ * host comes last, so that the mirror changes sides only once, and the leader before it. */
+const Skep__Node **patch_order(struct arena *a, const struct patch_state *s);
 
 struct patch_effects {
     struct strings away;   /* services and addresses that are down until the host is back */

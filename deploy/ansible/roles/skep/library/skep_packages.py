@@ -233,7 +233,7 @@ class Packages:
             self.module.warn(f"These are on hold, or need the removal of another package: {', '.join(kept)}")
         names = sorted(name for name, version in installed_versions().items() if before.get(name) != version)
         listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
-        return f"Installed: {listed}" if names else "No update was installed."
+        return f"Installed: {listed}" if names else "There was nothing more to install."
 
     def upgrade(self, record: Path, mirrors: bool) -> str:
         """Goes on when the connection is lost. The next run then waits for the lock."""

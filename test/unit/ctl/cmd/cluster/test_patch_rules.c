@@ -166,11 +166,12 @@ TEST_LOOP(force_risks_neither_the_majority_nor_a_last_copy, 0, 5)
     ck_assert_ptr_nonnull(strstr(obstacles(PATCH_TOLERATES_GRAVE), wanted[_i]));
 }
 
-TEST(workers_go_first_and_the_active_side_last)
+TEST_LOOP(workers_go_first_and_the_active_side_last_unless_it_has_the_turn, 0, 2)
 {
-    const Skep__Node **order = patch_order(&a, &s.view);
+    s.node_id = _i == 0 ? "" : "n0";
+    const Skep__Node **order = patch_order(&a, &s);
 
     ck_assert_str_eq(
         arena_printf(&a, "%s %s %s %s", order[0]->id, order[1]->id, order[2]->id, order[3]->id),
-        "n3 n2 n1 n0");
+        _i == 0 ? "n3 n2 n1 n0" : "n0 n3 n2 n1");
 }
