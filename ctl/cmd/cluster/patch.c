@@ -27,6 +27,7 @@ struct patcher {
     struct id turn, node;            /* "" between turns */
     struct strings patched, skipped; /* the IDs of nodes */
     bool is_inherited;               /* the turn is older than this run, so its update may be too */
+    bool has_played; /* this run has seen both steps succeed; another may have skipped them */
     bool has_mirrors;
     json_int_t checked_at; /* when the cluster was last found well, in seconds since 1970 */
 };
@@ -60,10 +61,10 @@ static void adopt_turn(struct patcher *p, const Skep__PatchTurn *turn)
 
 static void note_end_of_turn(struct patcher *p)
 {
-    if (!p->is_inherited && !strings_has(&p->skipped, p->node.s))
+    if (p->has_played && !p->is_inherited && !strings_has(&p->skipped, p->node.s))
         strings_add_once(&p->c->arena, &p->patched, p->node.s);
     p->turn = p->node = (struct id){ 0 };
-    p->is_inherited = false;
+    p->is_inherited = p->has_played = false;
 }
 
 /* ---- waiting for the cluster ---- */
@@ -258,11 +259,12 @@ static int complete_turn(struct patcher *p, struct err *e)
          rc == 0 && step <= STEP_END; step++) {
         rc = await_cluster(p, step == STEP_UPDATE ? 0 : SETTLE_MS, e);
         if (rc == 0 && p->turn.s[0] == '\0') {
-            (void)fprintf(p->c->out, "  Another run has completed this host.\n");
+            (void)fprintf(p->c->out, "  Another run has ended this host's turn.\n");
             return 0;
         }
         if (rc == 0)
             rc = step == STEP_END ? send_turn(p, "", e) : play(p, step == STEP_REBOOT, e);
+        p->has_played |= rc == 0 && step == STEP_REBOOT;
     }
     if (rc == 0)
         note_end_of_turn(p);
@@ -384,8 +386,8 @@ static int patch_all(struct patcher *p)
 
         if (n != NULL)
             (void)fprintf(c->err,
-                          "The next run continues with %s, unless you add '--skip %s'. If that "
-                          "host is lost for good, run 'ctl cluster remove %s'.\n",
+                          "The next run continues with %s. If that host is ready, '--skip %s' "
+                          "ends its turn. If it is lost for good, run 'ctl cluster remove %s'.\n",
                           n->name, n->id.s, n->id.s);
         return status;
     }

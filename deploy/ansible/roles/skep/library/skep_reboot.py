@@ -35,9 +35,11 @@ def main() -> None:
     boot = Path("/proc/sys/kernel/random/boot_id").read_text()
     record.parent.mkdir(exist_ok=True)
     fcntl.flock(os.open(record.parent, os.O_RDONLY), fcntl.LOCK_EX)  # another run may still be installing
+    if module.params["skips"]:
+        record.write_text("")
+        module.exit_json(due=False, summary="Its turn ends without a reboot.")
     verdict = ask_agent(module)
     decision = record.read_text() if record.exists() else boot if verdict["Needed"] else ""
-    decision = "" if module.params["skips"] else decision
     cause = f" for {verdict['Reason']}" if verdict["Reason"] else ""
     if decision == boot and module.params["mirrors"] and verdict["LosesMirrors"]:
         module.fail_json(msg=f"It was not rebooted, because it could then hold no mirror. {verdict['LosesMirrors']}.")
