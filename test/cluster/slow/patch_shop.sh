@@ -86,7 +86,7 @@ part_accidents() {
     patch_start lost "$(printf '%s\n' "${HOSTS[@]}" | sed "/$host/d; s/^/--skip /" | xargs)"
     eventually 120 "$host, which has the database, is told to reboot" grep 'It reboots' "$work/lost.log" &&
         eventually 60 "it shuts down" test -e "$work/$host.off" || return
-    check "the laptop is lost meanwhile" kill -9 -- "-$(pgrep -f -n '^ctl cluster patch --skip')"
+    check "the laptop is lost meanwhile" kill -9 -- "-$(pgrep -f -o '^ctl cluster patch --skip')"
     refuses "the host does not come back, so the next run stops" "node $host is not ready" patch --force --wait-timeout 20s
     period without-host
     eventually 30 "the shop sells without it" orders_flow
