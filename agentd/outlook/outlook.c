@@ -121,7 +121,7 @@ static void sample_place(struct round *r, const struct place *p)
     if (fd >= 0 && pread(fd, h, sizeof(*h), 0) != (ssize_t)sizeof(*h))
         h->format = 0;
     list_users(r, p, &s);
-    size_t size = history_add(h, &s, &f);
+    size_t size = forecast_add(h, &s, &f);
 
     /* The file is overwritten in place, which also works on a full disk. */
     if (fd < 0 || pwrite(fd, h, size, 0) < 0)

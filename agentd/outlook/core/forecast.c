@@ -146,7 +146,7 @@ static bool note_users(struct history *h, const struct disk_sample *s)
     return true;
 }
 
-size_t history_add(struct history *h, const struct disk_sample *s, struct forecast *ret)
+size_t forecast_add(struct history *h, const struct disk_sample *s, struct forecast *ret)
 {
     const bool is_new = h->format != FORMAT, begins_hour = h->seconds >= HOUR_S;
     uint64_t *now = h->hours[0];

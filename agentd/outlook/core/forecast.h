@@ -40,6 +40,6 @@ struct forecast {
 };
 
 /* Returns how many bytes at the start of h may have changed. */
-size_t history_add(struct history *h, const struct disk_sample *s, struct forecast *ret);
+size_t forecast_add(struct history *h, const struct disk_sample *s, struct forecast *ret);
 
 #endif

@@ -396,10 +396,8 @@ TEST(the_history_of_its_volumes_stays_off_the_mirror)
 
     agent_crash();
     options.forecast_hour_ms = 1000;
-    sh(arena_printf(&arena,
-                    "%s touch -d '31 days ago' other disk-history-old; "
-                    "touch -d '29 days ago' disk-history-kept",
-                    enter));
+    sh(arena_printf(&arena, "%s touch -d '31 days ago' other disk-history-old", enter));
+    sh(arena_printf(&arena, "%s touch -d '29 days ago' disk-history-kept", enter));
     agent_start();
     run_on_mirror();
     UNTIL(holds(arena_printf(&arena, "%s grep -sqzx db disk-history-*", enter)));

@@ -79,11 +79,11 @@ static struct outcome play(const struct disk *d, double hours, uint64_t seed)
         if (d->build > 0 && prng_below(&dice, (uint64_t)d->build_every * SAMPLES_PER_HOUR) == 0)
             build_ends = t + 1 + (double)prng_below(&dice, 2);
         used = MIN(used + d->build * (t < build_ends), 100.0);
-        (void)history_add(h,
-                          &(struct disk_sample){ 3600 / SAMPLES_PER_HOUR, (uint64_t)(used * GB),
-                                                 (uint64_t)((100 - used) * GB), users,
-                                                 ARRAY_LEN(users) },
-                          &f);
+        (void)forecast_add(h,
+                           &(struct disk_sample){ 3600 / SAMPLES_PER_HOUR, (uint64_t)(used * GB),
+                                                  (uint64_t)((100 - used) * GB), users,
+                                                  ARRAY_LEN(users) },
+                           &f);
         if (f.is_filling && o.starts == 0)
             o = (struct outcome){ .first = t, .full = o.full, .at_first = f };
         if (f.is_filling) {
@@ -190,7 +190,8 @@ TEST_LOOP(a_short_history_without_growth_proves_nothing, 0, 2)
     struct forecast f;
 
     for (uint64_t hour = 0; hour < WEEK; hour++) {
-        (void)history_add(h, &(struct disk_sample){ 3600, hour * (uint64_t)_i, 9999, NULL, 0 }, &f);
+        (void)forecast_add(h, &(struct disk_sample){ 3600, hour * (uint64_t)_i, 9999, NULL, 0 },
+                           &f);
         if (hour % DAY == 0)
             ck_assert_int_eq(f.is_early, hour < (_i == 0 ? 4 * DAY : 2 * DAY));
     }
@@ -209,14 +210,14 @@ TEST(a_volume_that_grows_displaces_smaller_ones)
     }
     for (uint64_t hour = 0; hour < 100; hour++) {
         users[40].bytes = hour * 100;
-        (void)history_add(
+        (void)forecast_add(
             h, &(struct disk_sample){ 3600, 50000 + hour * 100, 1000, users, ARRAY_LEN(users) },
             &f);
     }
     ck_assert_str_eq(f.grower, "v40");
 }
 
-/* The agent writes only the part that history_add() names. */
+/* The agent writes only the part that forecast_add() names. */
 TEST_LOOP(any_file_is_safe_and_the_changed_part_is_named, 0, 20)
 {
     CLEANUP_FREE struct history *h = xcalloc(1, sizeof(*h)), *file = xcalloc(1, sizeof(*file));
@@ -231,7 +232,7 @@ TEST_LOOP(any_file_is_safe_and_the_changed_part_is_named, 0, 20)
     *file = *h;
     for (uint64_t i = 1; i < 200; i++) {
         user.bytes = i;
-        size_t size = history_add(h, &(struct disk_sample){ 60, i, 1000, &user, 1 }, &f);
+        size_t size = forecast_add(h, &(struct disk_sample){ 60, i, 1000, &user, 1 }, &f);
 
         memcpy(file, h, size);
         ck_assert_mem_eq(file, h, sizeof(*h));
