@@ -2,6 +2,8 @@
 #ifndef SKEP_MANAGERD_MODEL_DNS_CALL_H
 #define SKEP_MANAGERD_MODEL_DNS_CALL_H
 
+#include <stdbool.h>
+
 #include "proto/dns.pb-c.h"
 
 enum {
