@@ -4,6 +4,7 @@
 #   turn        the ID of the turn that the cluster has    reboots  whether this is the second step
 #   skips       whether the turn ends without a reboot     mirrors  whether the cluster has any
 #   checked_at  when the cluster was last found well       seconds  how long the reboot may take
+#   inherited   whether the turn is older than this run
 - name: Patch a host
   hosts: "{{ skep_patch.host }}"
   become: true

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Which package the playbook chooses for a host, and whether it replaces the installed one.
+# Which package the playbook chooses for a host, and whether it replaces the installed one. What a skipped patch turn records.
 # lab: own
 # seconds: 30
 . "$(dirname "$0")/lib/test.sh"
@@ -71,6 +71,16 @@ packages.apt_install('skep')"
 }
 prints_nothing "a repair that succeeds reports no failure" repair --pending
 says "one that fails does" 'fix-broken.*failed' repair --pending --fix-broken
+
+# turn ARGUMENT...: the decision about a reboot, in one turn of `cluster patch`.
+turn() {
+    jq -n --arg record "$work/turns/1" '{ANSIBLE_MODULE_ARGS: $ARGS.named}' "$@" |
+        PATH=$here/../../build/release:$PATH /usr/bin/python3 -B "$share/ansible/roles/skep/library/skep_reboot.py"
+}
+check "a run skips a host in its turn" turn --arg skips yes
+refuses "so the run that would count it as patched fails" 'Another run has skipped' turn --arg decides yes
+says "a later run ends that turn without a reboot" '"due": false' turn --arg decides yes --arg inherited yes
+says "and claims no update" 'has skipped' module False "print(packages.upgrade(p.Path('$work/turns/1'), False))"
 
 sed 's/package}/finish}/; /debug/d' "$share/ansible/choose.yml" >"$share/ansible/report.yml"
 check "a report is written although the home's name has a quote" env LC_ALL=C.UTF-8 ANSIBLE_REMOTE_TMP="$work/Ann's home" \

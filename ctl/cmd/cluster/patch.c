@@ -230,9 +230,10 @@ static int play(struct patcher *p, bool reboots, struct err *e)
         return rc;
     json_int_t seconds = flags_duration(p->c->flags, "wait-timeout") / TEXT_NS_PER_S;
     json_auto_t *variables = json_pack(
-        "{s{ss ss ss sb sb sb sI sI}}", "skep_patch", "host", host->name, "node", p->node.s, "turn",
-        p->turn.s, "reboots", reboots, "skips", strings_has(&p->skipped, p->node.s), "mirrors",
-        p->has_mirrors, "seconds", seconds > 0 ? seconds : INT32_MAX, "checked_at", p->checked_at);
+        "{s{ss ss ss sb sb sb sb sI sI}}", "skep_patch", "host", host->name, "node", p->node.s,
+        "turn", p->turn.s, "reboots", reboots, "skips", strings_has(&p->skipped, p->node.s),
+        "inherited", p->is_inherited, "mirrors", p->has_mirrors, "seconds",
+        seconds > 0 ? seconds : INT32_MAX, "checked_at", p->checked_at);
     struct lookup_run run = { .file = "patch.yml", .variables = variables };
 
     for (size_t i = 0; i < r->node_count; i++) {

@@ -241,7 +241,10 @@ class Packages:
         os.environ["SKEP_PATCH"] = "1"
         record.parent.mkdir(exist_ok=True)
         fcntl.flock(os.open(record.parent, os.O_RDONLY), fcntl.LOCK_EX)
-        return "An earlier run has installed the updates." if record.exists() else self.upgrade_system(mirrors)
+        if not record.exists():
+            return self.upgrade_system(mirrors)
+        deed = "skipped this host" if record.read_text() == "skipped" else "installed the updates"
+        return f"An earlier run has {deed}."
 
     def build(self, archive: Path) -> str:
         """Keeps the tree until the build ends, so that make continues after an interruption."""

@@ -2,7 +2,8 @@
 """An Ansible module that decides whether a host reboots in its turn of `ctl cluster patch`.
 
 With `decides`, it writes a lasting decision to the file `record`: the ID of the boot that is to end, or nothing.
-With `skips`, the decision is against a reboot, whatever was decided before.
+With `skips`, it writes "skipped" there, whatever was decided before. Another run then fails, because it would count
+the host as patched, unless it has `inherited` the turn and so gives the host a new one.
 It reports as `due` whether that reboot is still to come. With `mirrors`, it refuses a kernel that lacks their module.
 """
 import fcntl
@@ -29,6 +30,7 @@ def main() -> None:
         "record": {"required": True},
         "mirrors": {"type": "bool", "default": False},
         "skips": {"type": "bool", "default": False},
+        "inherited": {"type": "bool", "default": False},
         "decides": {"type": "bool", "default": False},
     })
     record = Path(module.params["record"])
@@ -36,7 +38,10 @@ def main() -> None:
     record.parent.mkdir(exist_ok=True)
     fcntl.flock(os.open(record.parent, os.O_RDONLY), fcntl.LOCK_EX)  # another run may still be installing
     if module.params["skips"]:
-        record.write_text("")
+        record.write_text("skipped")
+    if record.exists() and record.read_text() == "skipped":
+        if not module.params["skips"] and not module.params["inherited"]:
+            module.fail_json(msg="Another run has skipped this host. To patch it, repeat the command.")
         module.exit_json(due=False, summary="Its turn ends without a reboot.")
     verdict = ask_agent(module)
     decision = record.read_text() if record.exists() else boot if verdict["Needed"] else ""

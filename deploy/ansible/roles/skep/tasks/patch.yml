@@ -41,6 +41,7 @@
         mirrors: "{{ skep_patch.mirrors }}"
         decides: "{{ skep_patch.reboots }}"
         skips: "{{ skep_patch.skips }}"
+        inherited: "{{ skep_patch.inherited }}"
       timeout: "{{ skep_check_seconds }}"
       register: skep_decision
 
