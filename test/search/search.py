@@ -129,8 +129,8 @@ def compare(script, options, out):
 # ---- the search ----
 
 def new_seed():
-    """Among so many, a seed does not come twice."""
-    return 10**9 + secrets.randbelow(10**14)
+    """Among so many, a seed does not come twice. Only seeds from MIX_PATCH_SEEDS on have all features."""
+    return 10**16 + secrets.randbelow(10**14)
 
 
 def search_mix(options, totals):

@@ -88,6 +88,14 @@ static bool was_given_up(const struct world *w, const Skep__Task *t)
     return t->status->error[0] != '\0' && (old == NULL || !is_wanted(old));
 }
 
+/* A host that shuts down hands over all tasks at once. */
+static bool leaves_shutdown(const struct world *w, const Skep__Task *t)
+{
+    const Skep__Task *old = store_task(w->store, t->move->from_task_id);
+
+    return old != NULL && node_is_shutting_down(store_node(w->store, old->node_id));
+}
+
 static int check_pace(const struct world *w, const Skep__Service *s, const Skep__Task *t,
                       struct err *e)
 {
@@ -100,12 +108,11 @@ static int check_pace(const struct world *w, const Skep__Service *s, const Skep_
     if (t->move->heals) /* an unfit node hands over all tasks at once */
         return 0;
     if (s->spec->update == NULL || s->spec->update->parallelism == 0 || s->update_status != NULL ||
-        old == NULL || t->attempt != old->attempt + 1 ||
-        node_is_shutting_down(store_node(w->store, old->node_id)))
+        old == NULL || t->attempt != old->attempt + 1 || leaves_shutdown(w, t))
         return 0;
     for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
          o = store_iter_next(&it))
-        count += is_on_its_way(w, s, o) && !was_given_up(w, o);
+        count += is_on_its_way(w, s, o) && !was_given_up(w, o) && !leaves_shutdown(w, o);
     if (count <= s->spec->update->parallelism)
         return 0;
     return err_set(e, ERR_INTERNAL, "DR2: task %s is one move more than the parallelism", t->id);

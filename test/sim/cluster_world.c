@@ -422,6 +422,7 @@ void world_node_connect(struct world *w, const char *id, bool connected)
     Skep__Node node;
     Skep__NodeSpec spec;
     Skep__NodeStatus status;
+    Skep__NodeDescription booted;
 
     if (!connected && w->before_loss != NULL && !node_is_down(store_node(w->store, id)))
         w->before_loss(w->watch_ctx, id);
@@ -429,6 +430,11 @@ void world_node_connect(struct world *w, const char *id, bool connected)
     edit(w, id, &node, &spec, &status);
     status.state = connected ? SKEP__NODE_STATE__NODE_READY : SKEP__NODE_STATE__NODE_DOWN;
     status.since = w->wall_ns;
+    if (connected && node.description != NULL && node.description->shutting_down) {
+        booted = *node.description;
+        booted.shutting_down = false;
+        node.description = &booted;
+    }
     put(w, &node);
 }
 

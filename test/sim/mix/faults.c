@@ -107,6 +107,8 @@ void mix_disturb(struct life *l, unsigned steps)
     for (; steps > 0 && !life_is_broken(l); steps--) {
         if (l->is_joined)
             seize_moment(l);
+        if (l->patch.is_drawn)
+            mix_patch_step(l);
         if (l->mirror.drbd != NULL && life_one_in(l, 4))
             mix_mirror_disturb(l);
         else if (l->unfit.judge != NULL && life_one_in(l, 5))
@@ -134,6 +136,7 @@ void mix_end_faults(struct life *l)
     life_tell(l, "the faults end");
     l->disturbed_ms = l->world.now_ms;
     disks_set_steps(l->disks, 1, 0);
+    mix_patch_power_off(l);
     connect_hosts(l);
     for (unsigned i = 0; i < DISKS_HOSTS; i++) {
         const struct world_agent *a = world_agent(&l->world, life_node(l, i)->id);

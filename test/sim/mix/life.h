@@ -140,6 +140,12 @@ struct life {
         unsigned schema; /* the api's earlier releases fail every request */
         uint64_t due_ms;
     } visitors;
+    struct {
+        bool is_drawn, has_rebooted; /* the second: in the present turn */
+        struct prng dice;
+        struct id former; /* the last turn that has ended */
+        uint64_t shutdown_ms;
+    } patch;
     FILE *trace;
     struct mix_result result;
 };
@@ -332,6 +338,16 @@ void mix_backups_command(struct life *l);
 void mix_backups_calm(struct life *l);
 void mix_backups_end(struct life *l);
 bool mix_backups_concern(const struct life *l, const struct member *m, Skep__BackupRun__Type type);
+
+/* Takes the next step of the present turn, or asks for one. */
+void mix_patch_step(struct life *l);
+/* Completes a shutdown that has begun. */
+void mix_patch_power_off(struct life *l);
+/* Tells whether the node has shut down in its turn, and is not back. */
+bool mix_patch_waits_for(const struct life *l, const char *node_id);
+void mix_patch_event(struct life *l, const struct store_event *ev);
+/* Lets a host of a converged cluster stay away in its turn. Returns whether this seed does so. */
+bool mix_patch_last(struct life *l);
 
 void mix_plan_only(struct life *l, struct member *m);
 void mix_plan_and_compare(struct life *l);

@@ -84,7 +84,8 @@ static uint64_t count_meetings(const struct search *s, int a, int b)
 static uint64_t report_pairs(const struct search *s)
 {
     const bool joined = s->runs[s->count - 1].seed >= MIX_FIXED_SEEDS + PAIR_SEEDS;
-    const int features = joined ? MIX_FEATURES : MIX_UNFIT;
+    const bool patches = s->runs[0].seed >= MIX_PATCH_SEEDS;
+    const int features = patches ? MIX_FEATURES : joined ? MIX_PATCH : MIX_UNFIT;
     uint64_t missing = 0;
 
     printf("Seeds in which two features met; a column belongs to the name above it:\n");

@@ -73,6 +73,7 @@ static void on_event(void *ctx, const struct store_event *ev)
     mix_floating_event(l, ev);
     mix_unfit_event(l, ev);
     mix_releases_event(l, ev);
+    mix_patch_event(l, ev);
     if (cluster_rules_change(w, ev, &e) < 0 || cluster_rules_order(w, ev, &e) < 0 ||
         cluster_rules_canary(w, ev, &e) < 0 || cluster_rules_backoff(w, ev, &e) < 0 ||
         cluster_rules_stop(ev, &e) < 0 || cluster_rules_drain(w, ev, &e) < 0 ||
@@ -180,6 +181,8 @@ static void begin(struct life *l, uint64_t seed, enum focus focus)
     l->follows_remedies =
         l->is_joined ? seed > 10 * MIX_FIXED_SEEDS && seed % 13 < 5 : seed % 13 == 6;
     l->shares_files = l->is_joined && seed % 11 == 9;
+    l->patch.is_drawn = seed > MIX_PATCH_SEEDS && seed % 3 == 0;
+    prng_init(&l->patch.dice, seed ^ 0x9a7c);
     const struct features f =
         l->is_joined ? joined_features(l, focus) : fixed_features(l, seed, focus);
 
@@ -225,6 +228,8 @@ static void experiment(struct life *l)
 /* Each ending needs a converged stack, and may leave another, so a seed has only one. */
 static void finish(struct life *l)
 {
+    if (mix_patch_last(l))
+        return;
     if (l->releases.judge != NULL && (!l->is_joined || !life_one_in(l, 3)))
         mix_releases_try(l);
     else if (l->unfit.judge != NULL && (!l->is_joined || !life_one_in(l, 3)))

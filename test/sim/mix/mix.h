@@ -9,6 +9,8 @@
 /* Seeds above this one are joined: they draw each feature independently. The others keep their
  * draws, so that those which once failed remain tests. */
 enum { MIX_FIXED_SEEDS = 100000 };
+/* Every third seed above this one patches its hosts. The search draws its seeds there. */
+#define MIX_PATCH_SEEDS UINT64_C(10000000000000000)
 
 /* A feature counts while it acts on a service, not because a spec mentions it. */
 enum mix_feature {
@@ -38,6 +40,7 @@ enum mix_feature {
     MIX_RELEASE,
     MIX_PROTECTION,
     MIX_FLOATING,
+    MIX_PATCH, /* only above MIX_PATCH_SEEDS */
     MIX_FEATURES
 };
 extern const char *const mix_feature_names[MIX_FEATURES];

@@ -35,6 +35,7 @@ const char *const mix_feature_names[MIX_FEATURES] = {
     [MIX_RELEASE] = "judged release",
     [MIX_PROTECTION] = "protection",
     [MIX_FLOATING] = "floating address",
+    [MIX_PATCH] = "patch turn",
 };
 
 static uint32_t when(bool acts, enum mix_feature feature)
@@ -88,6 +89,8 @@ static uint32_t features_of(const struct life *l, const struct member *m, const 
                     when(reason_is_dependency(update_reason(u)), MIX_DEPENDENCY);
     for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it))
         features |= features_of_task(l, m, t);
+    for (const Skep__Task *t = life_tasks(l, m, &it); t != NULL; t = store_iter_next(&it))
+        features |= when(mix_patch_waits_for(l, t->node_id), MIX_PATCH);
     for (enum mix_feature f = 0; f < MIX_FEATURES; f++)
         features |= when(l->world.now_ms < m->until_ms[f], f);
     return features;

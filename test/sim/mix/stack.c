@@ -238,6 +238,8 @@ void mix_create_stack(struct life *l)
     }
     if (l->mirror.drbd != NULL)
         cast |= FLAG(DB);
+    if (l->patch.is_drawn && prng_below(&l->patch.dice, 2) == 0)
+        cast |= FLAG(SHARD);
     if (l->has_ring)
         cast |= FLAG(API) | FLAG(LONE);
     if (l->is_gentle)

@@ -50,6 +50,8 @@ static bool has_hidden_fault(struct life *l, const char *lost)
         if (l->mirror.ends_ms[i] != 0 || l->unfit.hosts[i].fault == HOST_CHECK(ENGINE) ||
             l->disks->hosts[i].full)
             return true;
+        if (mix_patch_waits_for(l, node->id)) /* the answer comes true only after LIMIT_MS */
+            return true;
         if (strcmp(node->id, lost) != 0 && !node_is_down(node) &&
             !(is_ready(node) && l->disks->hosts[i].agent->connected))
             return true;

@@ -345,6 +345,13 @@ TEST(a_plan_names_no_rebalancing_of_another_service)
     ck_assert_str_eq(mix_run(910228, NULL).broken, "");
 }
 
+/* A host stays away in its turn, and one shuts down while another is drained. */
+TEST(the_rules_hold_while_hosts_are_patched)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(100000000000000089), NULL).broken, "");
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10000000000600473), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
