@@ -300,6 +300,9 @@ TEST(zeros_are_not_stored_when_the_parent_or_the_cache_fails)
     sh("cd repository/snapshots; for f in %s*; do echo damage >$f; done; rm -rf %s/restic-cache",
        parent, a.state_dir);
     ck_assert(busy_night());
+    /* After a slow first attempt the volume is quiet, so it is read in place and without
+     * placeholders. */
+    ck_assert(!busy_night());
     sh("touch " KEPT "/*/%.8s/x/f", parent);
     ck_assert(busy_night());
     sh("rm -r $(find repository/data -type f -size +1M); " RESTIC "rebuild-index >/dev/null 2>&1");
