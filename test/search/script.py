@@ -140,10 +140,11 @@ class Drawing:
             second = self.pick([(1, ''), (1, self.one_of('fault', *(f'{name} new' for name in self.faults))),
                                 (4, lambda: self.pick(self.trouble()))])
         elif kind == 'patch':  # The lab cannot do two things to one host at once.
-            second = self.pick([(2, ''), (1, 'patch'), (1, 'provider 45'), (1, self.good_release)])
+            second = self.pick([(2, ''), (1, 'patch'), (1, 'provider 45'), (1, self.good_release),
+                                (self.has_spare, 'join')])
         elif kind in ('release', 'migrate', 'edit', 'scale', 'rollback', 'kill-client', 'backup', 'drill'):
             second = self.pick([(4, ''), (1, lambda: self.pick(self.trouble()))])
-        self.has_spare = kind == 'remove' or self.has_spare and kind != 'join'
+        self.has_spare = kind == 'remove' or self.has_spare and 'join' not in (kind, second)
         self.quiet_steps = 6 if kind == 'traffic' else self.quiet_steps
         delay = self.dice.choice([1, 4, 8, 15]) if second else 0
         may_fail = bool(second) or kind in ('release', 'migrate', 'fault', 'provider', 'older')

@@ -568,6 +568,8 @@ class Steps:
             self.fail('patch', f'"{result}" has stopped although nothing else happened: {result.text[-300:]}')
         elif result.status != 0 and self.finish_patch not in self.scene.mends:
             self.scene.mends.insert(0, self.finish_patch)
+        elif result.status == 0 and f'(hosts: {len(self.members)})' not in result.text:
+            self.fail('patch', f'"{result}" has succeeded without one of {len(self.members)} hosts: {result.last_line}')
         elif not is_excused and len(new := set(reboots.glob('*/*.begun')) - before) != len(self.members):
             self.fail('patch', f'"{result}" has succeeded after {len(new)} reboots of {len(self.members)} hosts')
         return result

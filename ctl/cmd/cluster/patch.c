@@ -367,6 +367,7 @@ static int patch_all(struct patcher *p)
 {
     struct ctl *c = p->c;
     struct patch_state s = { .node_id = p->node.s };
+    struct objects nodes = { 0 };
     struct err e = { 0 };
     size_t patched = 0;
     int rc = connect_to_managers(&p->lookup, &e);
@@ -377,10 +378,10 @@ static int patch_all(struct patcher *p)
         return ctl_error(c, rc, &e);
     const Skep__Node **order = patch_order(&c->arena, &s);
 
-    for (size_t i = 0; rc == 0 && i < s.view.nodes.count; i++) {
+    for (size_t i = 0; rc == 0 && i < s.view.nodes.count; i++)
         rc = patch_node(p, order[i], &e);
-        patched += strings_has(&p->patched, order[i]->id);
-    }
+    if (rc == 0) /* a node may have joined meanwhile */
+        rc = object_list(ctl_context(c), SKEP__KIND__KIND_NODE, NULL, &nodes, &e);
     if (rc < 0) {
         int status = ctl_error(c, rc, &e);
         const struct roster_node *n = roster_node(&p->lookup.roster, p->node.s);
@@ -395,8 +396,10 @@ static int patch_all(struct patcher *p)
     (void)fprintf(c->out, "Spread the tasks\n");
     int status = services_rebalance_all(c);
 
-    if (patched < s.view.nodes.count)
-        return ctl_fail(c, "Only %zu of %zu hosts were patched.", patched, s.view.nodes.count);
+    for (size_t i = 0; i < nodes.count; i++)
+        patched += strings_has(&p->patched, nodes.items[i]->node->id);
+    if (patched < nodes.count)
+        return ctl_fail(c, "Only %zu of %zu hosts were patched.", patched, nodes.count);
     (void)fprintf(c->out, "All hosts are patched (hosts: %zu).\n", patched);
     return status;
 }
