@@ -78,6 +78,7 @@ part_engine() {
     touch "$work/$host.stays-off"
     refuses "the next run reboots it, and it does not come back" 'has not come back' patch --wait-timeout 60s
     refuses "a further run waits for it, even with --force" "node $host is not ready" patch --force --wait-timeout 5s
+    says_not "and offers no --force for that" 'add --force' cat "$work/runs.log"
     rm "$work/$host.stays-off"
     says "when it is back, the patching goes on" 'It has rebooted already' patch
     same "only that host has rebooted" "$host" "$(boots)"
@@ -92,7 +93,7 @@ part_new_problem() {
         tiny sh -c 'while [ ! -e /opt/broken ]; do busybox sleep 1; done; exit 1'
     package tool 3 "touch /opt/broken; $NEEDS_REBOOT" && publish
     refuses "an update that breaks it stops the patching" 'In the way: .*fragile' patch --wait-timeout 30s
-    refuses "and so it does in the next run" 'In the way: .*fragile' patch --wait-timeout 5s
+    refuses "and so it does in the next run, which offers --force" 'in spite of it, add --force' patch --wait-timeout 5s
     same "only one host has that update" 3 "$(versions_of tool | tr -dc 3)"
     prints_nothing "no host has rebooted" cat "$work/boots"
     package tool 3 && publish && ctl service rm fragile >/dev/null

@@ -74,6 +74,7 @@ struct waiter {
     uint32_t settle_ms;
     uint64_t clear_since_ms, said_ms; /* 0: not yet */
     char obstacle[TEXT_BYTES_MAX];
+    bool force_helps;
 };
 
 static void note_obstacle(struct waiter *wait, const char *text, uint64_t now_ms)
@@ -98,6 +99,10 @@ static int look_at_cluster(struct watch *w, struct context *scratch, struct err 
 
     if (rc == 0)
         rc = cluster_get(scratch, &cluster, e);
+    wait->force_helps =
+        rc == 0 &&
+        patch_obstacles(scratch->arena, &s, PATCH_TOLERATES_GRAVE, &(struct strings){ 0 }).count ==
+            0;
     if (rc < 0) {
         note_obstacle(wait, "the managers do not answer", client_now_ms(scratch->client));
         return client_is_outage(rc) ? 0 : rc; /* the only manager may be rebooting */
@@ -152,7 +157,8 @@ static int await_cluster(struct patcher *p, uint32_t settle_ms, struct err *e)
     (void)fprintf(p->c->err, "In the way: %s\n", wait.obstacle);
     return err_set(e, ERR_TIMEOUT,
                    "The patching has stopped. See 'ctl status', remove the cause, and repeat this "
-                   "command.");
+                   "command.%s",
+                   wait.force_helps ? " To go on in spite of it, add --force." : "");
 }
 
 /* ---- a turn ---- */

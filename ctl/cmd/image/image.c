@@ -147,6 +147,8 @@ static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
     static const char *const states[] = { "not known", "up to date", "outdated", "pinned",
                                           "built" };
     json_t *rows = json_array();
+    int64_t age_ns = 0;
+    char age[TEXT_SHORT_MAX];
 
     if (list->n_services > 0)
         qsort(list->services, list->n_services, sizeof(Skep__ImageStatus *), compare_names);
@@ -155,6 +157,8 @@ static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
 
         if (s->note[0] != '\0' && !flags_given(c->flags, "format"))
             (void)fprintf(c->err, "%s: %s\n", s->service, s->note);
+        if (s->state == SKEP__IMAGE_STATUS__STATE__CURRENT)
+            age_ns = MAX(age_ns, c->now_ns - s->checked_at);
         if (!flags_bool(c->flags, "all") && s->note[0] == '\0' && s->command[0] == '\0')
             continue;
         (void)json_array_append_new(
@@ -163,6 +167,11 @@ static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
                             states[(size_t)s->state < ARRAY_LEN(states) ? s->state : 0], "Note",
                             s->note, "Command", s->command, "Newest", s->newest));
     }
+    if (age_ns >= TEXT_NS_PER_S && !flags_given(c->flags, "format"))
+        (void)fprintf(
+            c->err,
+            "A registry was last asked %s. To see a later push, an admin can add --refresh.\n",
+            text_format_ago(age, age_ns));
     return output_rows(c, &outdated_listing, rows);
 }
 

@@ -7,7 +7,7 @@
   ignore_errors: true # login.yml says what to do
 
 # Hosts that put the same question share one answer. Once a host has accepted it, the others need their own.
-- name: Ask for the password of sudo
+- name: Check whether sudo needs a password
   vars:
     # A wrong password from the user's variables may outrank the answer, and more tries could lock the account.
     wanted: "{{ 'Incorrect' if skep_sudo_tries is defined else 'Missing' }} sudo password"
