@@ -212,8 +212,10 @@ cleanup() {
 trap cleanup EXIT
 trap 'echo "interrupted; removing the labs" >&2; exit 130' INT TERM HUP
 
-# The longest come first, so that the workers end together.
-for f in "${tests[@]}"; do echo "$(header seconds "$f") $f"; done | sort -k1,1nr | cut -d ' ' -f 2- >"$queue.order"
+# Those that run alone come first, because later all workers would wait for the slowest. Then the longest come, so that the
+# workers end together.
+for f in "${tests[@]}"; do echo "$(grep -c '^# alone: yes' "$f") $(header seconds "$f") $f"; done | sort -k1,1nr -k2,2nr |
+    cut -d ' ' -f 3- >"$queue.order"
 for ((i = 1; i <= rounds; i++)); do sed "s/^/$i /" "$queue.order"; done >"$queue"
 touch "$queue".{totals,print,failed,skipped}
 mkdir -p "${times%/*}"

@@ -301,6 +301,17 @@ static inline void run_container(void)
 }
 
 /* Stamps are kept only for files whose last change is some seconds old. */
+/* The key of this empty repository opens at once. That of `restic init` costs each command half a
+ * second. */
+#define REPOSITORY_PASSWORD "open-sesame"
+
+static inline void make_repository(void)
+{
+    sh("cp -r /proc/%d/fd/%d/test/data/restic repository\n"
+       "cd repository; mkdir data index locks snapshots",
+       (int)getpid(), start_fd);
+}
+
 static inline void let_files_age(void)
 {
     sh("sleep 3.1");

@@ -12,7 +12,7 @@
 
 FILE_NEEDS("root rsync restic");
 
-#define RESTIC "RESTIC_PASSWORD=secret bin/real -q --no-cache -r repository "
+#define RESTIC "RESTIC_PASSWORD=" REPOSITORY_PASSWORD " bin/real -q --no-cache -r repository "
 #define WRITER(state)                                                                              \
     "[{\"Id\":\"" RUNNER "\",\"State\":\"" state "\",\"Mounts\":[{\"Name\":\"db\",\"RW\":true}]}]"
 #define BOOT_ID "/proc/sys/kernel/random/boot_id"
@@ -91,8 +91,10 @@ static void setup(void)
     sh("(cd " DATA "; head -c %d /dev/urandom >old; ln old old2; mkdir -p x/in y/in moving kind\n"
        "for f in x/f y/f x/h y/h x/in/f y/in/f capable mapped; do echo $f 1234 >$f; done; >empty\n"
        "touch -r x/f y/f x/h y/h x/in/f y/in/f; ln x/h y/h2; ln y/h h; echo l >l; ln l moving/l\n"
-       "chmod 4755 capable; n=0; cd \"$0\"; " TOOLS "%s)\n" RESTIC "init & sleep 3.1; wait",
+       "chmod 4755 capable; n=0; cd \"$0\"; " TOOLS "%s)",
        OLD_BYTES, changes[2]);
+    make_repository();
+    let_files_age();
     ck_assert_int_eq(setenv("PATH", arena_printf(&arena, "%s/bin:/usr/bin:/bin", dir), 1), 0);
     CLEANUP_CLOSE int fd = open(DATA "/mapped", O_RDWR | O_CLOEXEC);
 
@@ -165,7 +167,7 @@ static void begin_backup(void)
     job->parent_id = parent;
     job->access = MESSAGE_NEW(&arena, backup_access);
     job->access->repository = arena_printf(&arena, "%s/repository", dir);
-    job->access->password = (char *)"secret";
+    job->access->password = (char *)REPOSITORY_PASSWORD;
     job->step = MESSAGE_NEW(&arena, backup_step);
     job->step->action = SKEP__BACKUP_STEP__ACTION__UPLOAD;
     job->step->snapshot = MESSAGE_NEW(&arena, backup_snapshot);

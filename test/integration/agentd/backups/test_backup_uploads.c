@@ -9,7 +9,8 @@
 FILE_NEEDS("root rsync restic");
 
 #define ITEM(type) SKEP__BACKUP_ITEM__TYPE__##type
-#define RESTIC "RESTIC_PASSWORD=secret /usr/bin/restic -q --no-cache -r repository "
+#define RESTIC                                                                                     \
+    "RESTIC_PASSWORD=" REPOSITORY_PASSWORD " /usr/bin/restic -q --no-cache -r repository "
 #define EXEC "eeeeeeeeeeeeeeee" HEX16 HEX16 HEX16
 #define MOUNTING(id, state, mount)                                                                 \
     "{\"Id\":\"" id "\",\"State\":\"" state "\",\"Mounts\":[" mount "]}"
@@ -78,7 +79,7 @@ static Skep__BackupJob *add(Skep__BackupItem__Type type, const char *name)
     job->id = item->path;
     job->access = MESSAGE_NEW(&arena, backup_access);
     job->access->repository = arena_printf(&arena, "%s/repository", dir);
-    job->access->password = (char *)"secret";
+    job->access->password = (char *)REPOSITORY_PASSWORD;
     job->step = MESSAGE_NEW(&arena, backup_step);
     job->step->action = SKEP__BACKUP_STEP__ACTION__UPLOAD;
     job->step->group = (char *)"group";
@@ -138,7 +139,8 @@ TEST(a_group_is_stored_as_it_was_during_one_pause)
     char *mapped = mmap(NULL, 1, PROT_WRITE, MAP_SHARED, fd, 0);
 
     *mapped = '1';
-    sh(RESTIC "init & sleep 3.1; wait");
+    make_repository();
+    let_files_age();
     add_command(add(ITEM(VOLUME), "db"), "{\"ExitCode\":0}");
     add_command(add(ITEM(FOLDER), "folder"), "{\"ExitCode\":0}");
     (void)add(ITEM(FOLDER), "missing");
@@ -167,7 +169,8 @@ TEST(a_group_is_stored_as_it_was_during_one_pause)
 TEST(quiet_data_needs_a_pause_only_if_it_changes_during_the_upload)
 {
     a.options.quiet_ms = 1;
-    sh(RESTIC "init & sleep 3.1; wait");
+    make_repository();
+    let_files_age();
     add(ITEM(VOLUME), "db")->parent_id = (char *)HEX16; /* forgotten */
     start();
     expect_equal(DATA, restore(0));
@@ -182,7 +185,8 @@ TEST(quiet_data_needs_a_pause_only_if_it_changes_during_the_upload)
 
 static void limit_room(void)
 {
-    sh(RESTIC "init; mkdir a/skep-copies; mount -t tmpfs -o size=4M none a/skep-copies");
+    make_repository();
+    sh("mkdir a/skep-copies; mount -t tmpfs -o size=4M none a/skep-copies");
 }
 
 TEST(a_volume_without_room_for_a_copy_is_read_in_place)
@@ -310,7 +314,7 @@ TEST(a_container_that_writes_a_folder_through_a_volume_is_paused)
 
 TEST(a_volume_that_is_removed_meanwhile_is_not_stored_as_empty)
 {
-    sh(RESTIC "init");
+    make_repository();
     (void)add(ITEM(VOLUME), "db");
     start();
     wait_for_requests(&a, LIST, 1);
@@ -382,8 +386,9 @@ TEST(a_folder_with_a_mount_point_in_it_is_not_replaced)
 
 TEST(links_keep_targets_that_are_not_utf8)
 {
-    sh(RESTIC "init; mkdir -p folder/a,b; cd folder; ln -s caf\xe9 a,b/one; ln -s /caf\xe8 \xe9\n"
-              "ln -s caf\xef\xbf\xbd meant; ln -s . loop; chown -h 70:71 a,b/one");
+    make_repository();
+    sh("mkdir -p folder/a,b; cd folder; ln -s caf\xe9 a,b/one; ln -s /caf\xe8 \xe9\n"
+       "ln -s caf\xef\xbf\xbd meant; ln -s . loop; chown -h 70:71 a,b/one");
     (void)add(ITEM(FOLDER), "folder");
     options.engine_calls = ENGINE_CALLS_ALL;
     start();
@@ -406,7 +411,8 @@ TEST(an_activated_folder_has_the_source_that_its_next_backup_finds)
 
     step->action = SKEP__BACKUP_STEP__ACTION__ACTIVATE;
     step->copy_id = (char *)"aaaaaaaaaaaaaaaaaaaaaaaaa";
-    sh(RESTIC "init; mkdir -p folder .skep-restore-%s/data", step->copy_id);
+    make_repository();
+    sh("mkdir -p folder .skep-restore-%s/data", step->copy_id);
     options.engine_calls = ENGINE_CALLS_ALL;
     start();
     succeeds(result(0)->error);
@@ -419,7 +425,8 @@ TEST(an_activated_folder_has_the_source_that_its_next_backup_finds)
 
 TEST(a_bound_link_out_of_a_folder_is_not_taken_for_its_data)
 {
-    sh(RESTIC "init; mkdir -p project/logs disk; ln -s ../disk project/data");
+    make_repository();
+    sh("mkdir -p project/logs disk; ln -s ../disk project/data");
     (void)add(ITEM(FOLDER), "project");
     answer(
         &a, LIST, 200,
