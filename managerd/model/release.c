@@ -82,13 +82,17 @@ bool release_returns_to_proven(const struct store *s, const Skep__Service *servi
            !release_was_only_tried(s, service, service->spec);
 }
 
+/* A rollback does not count: without replicas, it completes whatever its dependencies do. */
 bool release_was_updated(const struct store *s, const Skep__Service *service)
 {
     const Skep__History *h = revisions_of_service(s, service->id);
 
     for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
-        if (h->entries[i]->n_members > 0 &&
-            h->entries[i]->members[0]->outcome == SKEP__OUTCOME__OUTCOME_COMPLETED)
+        const Skep__HistoryEntry *entry = h->entries[i];
+
+        if (entry->n_members > 0 && !entry->scaling &&
+            entry->cause == SKEP__HISTORY_ENTRY__CAUSE__UPDATE &&
+            entry->members[0]->outcome == SKEP__OUTCOME__OUTCOME_COMPLETED)
             return true;
     }
     return false;

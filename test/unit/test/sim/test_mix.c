@@ -345,6 +345,12 @@ TEST(a_plan_names_no_rebalancing_of_another_service)
     ck_assert_str_eq(mix_run(910228, NULL).broken, "");
 }
 
+TEST(a_rollback_without_replicas_proves_no_migration)
+{
+    ck_assert_str_eq(mix_run_releases(94100315, NULL).broken, "");
+    ck_assert_str_eq(mix_run(UINT64_C(100000000000000487), NULL).broken, "");
+}
+
 /* A host stays away in its turn, and one shuts down while another is drained. */
 TEST(the_rules_hold_while_hosts_are_patched)
 {

@@ -21,16 +21,20 @@ static bool is_current(const struct pass *p, const Skep__Task *t)
 }
 
 /* Takes the tasks of older iterations out of s. The last `limit` that have ended stay in the store,
- * with their logs. */
-static void hide_old(struct pass *p, struct slot *s, size_t limit)
+ * with their logs. So does a migration's last completion, as in the reaper. */
+static void hide_old(struct pass *p, struct slot *s, size_t limit, bool slot_exists)
 {
-    size_t old = 0, current = 0;
+    size_t old = 0, current = 0, completions = 0;
 
     for (size_t i = s->task_count; i-- > 0 && pass_room(p);) {
         const Skep__Task *t = s->tasks[i];
         bool ended = task_has_ended(t) && t->desired_state < SKEP__TASK_STATE__TASK_REMOVE;
+        bool last_completion = task_completed(t) && completions++ == 0;
 
-        if (!is_current(p, t) && (!ended || ++old > limit))
+        if (is_current(p, t))
+            continue;
+        if (!ended || !slot_exists ||
+            (++old > limit && !(last_completion && dependency_must_complete(p))))
             reaper_discard(p, t);
     }
     s->attempts_before = s->task_count > 0 ? slot_newest(s)->attempt : 0;
@@ -68,7 +72,7 @@ static size_t tend_slots(struct pass *p)
     for (size_t i = 0; i < p->slot_count; i++) {
         struct slot *s = &p->slots[i];
 
-        hide_old(p, s, s->number < total ? limit : 0);
+        hide_old(p, s, limit, s->number < total);
         slot_judge(p, s);
         if (slot_completed_task(s) != NULL) {
             stop_others(p, s);
@@ -148,7 +152,7 @@ void global_job_pass(struct pass *p)
     for (size_t i = 0; i < p->slot_count; i++) {
         struct slot *s = &p->slots[i];
 
-        hide_old(p, s, store_node(p->env->store, s->node_id) != NULL ? limit : 0);
+        hide_old(p, s, limit, store_node(p->env->store, s->node_id) != NULL);
         slot_judge(p, s);
     }
     while ((o != NULL || at < p->slot_count) && pass_room(p)) {

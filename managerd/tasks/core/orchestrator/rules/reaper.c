@@ -86,23 +86,29 @@ static const Skep__Task *last_writer(const struct pass *p, const struct slot *s)
     return NULL;
 }
 
-/* Only this task tells way_back_runs_once() that a protected service, which nobody awaits, is a
- * migration. A later task that had to be stopped tells that it is a server. */
-static const Skep__Task *last_completion(const struct pass *p, const struct slot *s)
+/* If the service is awaited, only its last completion may tell that its dependents have ever got
+ * past it. One of the current version must go, or it would count for a run that is repeated.
+ *
+ * Otherwise only that task tells way_back_runs_once() that a protected service is a migration. A
+ * later task that had to be stopped tells that it is a server. */
+static bool is_last_completion(struct pass *p, const struct slot *s, size_t at)
 {
-    for (size_t i = s->task_count; i-- > 0;) {
+    bool stopped = false;
+
+    if (!task_completed(s->tasks[at]))
+        return false;
+    for (size_t i = at + 1; i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];
 
-        if (t->running_at != 0 && task_over(t) && !task_ended_itself(t))
-            return NULL;
         if (task_completed(t))
-            return service_may_complete(p->service->spec) &&
-                           protected_service(p->env->store, p->service->spec) != NULL &&
-                           !way_back_is_awaited(p->env->store, p->service->spec)
-                       ? t
-                       : NULL;
+            return false;
+        stopped |= t->running_at != 0 && task_over(t) && !task_ended_itself(t);
     }
-    return NULL;
+    if (dependency_must_complete(p))
+        return !service_task_same_body(p, s->tasks[at]);
+    return !stopped && (s->tasks[at]->running_at == 0 || task_ended_itself(s->tasks[at])) &&
+           service_may_complete(p->service->spec) &&
+           protected_service(p->env->store, p->service->spec) != NULL;
 }
 
 static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
@@ -130,7 +136,7 @@ static void reap_slot(struct pass *p, const struct slot *s, size_t limit)
         bool counted =
             windowed && t->cause == SKEP__TASK_CAUSE__CAUSE_RESTARTED && restart_count++ < limit;
         if (kept < limit || tells || counted || still_counted(p, s, t) || t == former.proof ||
-            t == former.owner || t == writer || t == last_completion(p, s))
+            t == former.owner || t == writer || is_last_completion(p, s, i))
             kept++;
         else
             reaper_remove(p, t);

@@ -2,6 +2,8 @@
 #include "common/model/task.h"
 #include "test/lib/disks_rig.h"
 
+#define AFTER "depends_on[0].service=migrate depends_on[0].condition=COMPLETED"
+
 static struct arena arena;
 static uint64_t batch;
 static const char *warning;
@@ -39,7 +41,7 @@ static void deploy(const char *migration, const char *web)
     store_tx_author(w->tx, "ann@m1", ++batch);
     send("migrate", migration, "task.restart.condition=RESTART_NONE task.restart.may_exit=true");
     store_tx_author(w->tx, "ann@m1", batch);
-    send("web", web, "depends_on[0].service=migrate depends_on[0].condition=COMPLETED");
+    send("web", web, AFTER);
     world_run_ms(w, 60000);
 }
 
@@ -52,25 +54,31 @@ static int note_warning(const struct control_env *env, const ProtobufCMessage *r
     return rc;
 }
 
-/* Afterwards, the migration has the first image, and web's only running task has the second. */
-static void roll_back(uint64_t number, const char *migration, const char *web)
+static const char *running_images(void)
 {
-    Skep__StackRollbackRequest request = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     const char *running = "";
     struct store_iter it;
 
-    request.stack = (char *)"shop";
-    request.number = number;
-    ck_assert_int_eq(world_change(w, note_warning, &request.base), 0);
-    world_run_ms(w, 60000);
-    has_image("migrate", migration);
     for (const Skep__Task *t = store_service_tasks(w->store, world_service(w, "web")->id, &it);
          t != NULL; t = store_iter_next(&it)) {
         if (task_is_live(t) && task_serves(t))
             running = arena_printf(&arena, "%s%s", running,
                                    store_task_revision(w->store, t)->spec->task->container->image);
     }
-    ck_assert_str_eq(running, web);
+    return running;
+}
+
+/* Afterwards, the migration has the first image, and web's only running task has the second. */
+static void roll_back(uint64_t number, const char *migration, const char *web)
+{
+    Skep__StackRollbackRequest request = SKEP__STACK_ROLLBACK_REQUEST__INIT;
+
+    request.stack = (char *)"shop";
+    request.number = number;
+    ck_assert_int_eq(world_change(w, note_warning, &request.base), 0);
+    world_run_ms(w, 60000);
+    has_image("migrate", migration);
+    ck_assert_str_eq(running_images(), web);
 }
 
 static void close_shop(void)
@@ -144,4 +152,30 @@ TEST(a_first_version_that_ran_does_not_wait_although_its_tasks_are_gone)
     protect(true);
     deploy("crash-1:2", "web:2 replicated.replicas=0");
     roll_back(1, "crash-1:2", "web:1");
+}
+
+/* The migration is a job or an ordinary service, and has completed once or never. Its failures then
+ * fill its history, and web has no task left either. */
+TEST_LOOP(a_rollback_without_replicas_proves_no_migration, 0, 4)
+{
+    const char *mode = _i % 2 ? "replicated_job.total_completions=1" : "replicated.replicas=1";
+    const char *more = arena_printf(&arena, "%s task.restart.condition=RESTART_NONE%s", mode,
+                                    _i % 2 ? "" : " task.restart.may_exit=true");
+    const bool ran = _i >= 2;
+
+    send("migrate", ran ? "exit-1:1" : "crash-1:1", more);
+    send("web", "web:1", AFTER);
+    world_run_ms(w, 10000);
+    scale("web", 0);
+    protect(true);
+    for (int i = 2; i <= 8; i++) {
+        send("migrate", arena_printf(&arena, "crash-1:%d", i), more);
+        world_run_ms(w, 10000);
+    }
+    send("web", "web:2", AFTER " replicated.replicas=0");
+    roll_back(3, "crash-1:8", "");
+    has_image("web", "web:1");
+    scale("web", 1);
+    world_run_ms(w, 60000);
+    ck_assert_str_eq(running_images(), ran ? "web:1" : "");
 }
