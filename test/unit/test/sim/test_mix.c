@@ -351,6 +351,11 @@ TEST(a_rollback_without_replicas_proves_no_migration)
     ck_assert_str_eq(mix_run(UINT64_C(100000000000000487), NULL).broken, "");
 }
 
+TEST(a_returning_host_gets_no_task_whose_secret_was_removed)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(66422656475802), NULL).broken, "");
+}
+
 /* A host stays away in its turn, and one shuts down while another is drained. */
 TEST(the_rules_hold_while_hosts_are_patched)
 {

@@ -147,7 +147,11 @@ static const Skep__Revision *serving_revision(struct pass *p, const Skep__Task *
         (wants_no_replica(p) || release_can_run(p->env->store, r->spec)) &&
         !release_same_tasks(r->spec, p->service->spec))
         return r;
-    return base != NULL ? store_task_revision(p->env->store, base) : NULL;
+    if (base == NULL)
+        return NULL;
+    r = store_task_revision(p->env->store, base);
+    /* Once no task needs it, an operator may have removed that revision's secret. */
+    return task_is_wanted(base) || release_can_run(p->env->store, r->spec) ? r : NULL;
 }
 
 /* Shows the rest of the pass the service with the tasks of r, and its current scale. */
