@@ -8,6 +8,7 @@
 #include "common/message.h"
 #include "managerd/model/protected.h"
 #include "managerd/store/levels.h"
+#include "managerd/store/revisions.h"
 #include "managerd/store/secret_versions.h"
 #include "test/lib/spec_text.h"
 
@@ -149,6 +150,26 @@ static int check_references(const struct store *s, const Skep__Service *service,
     return 0;
 }
 
+/* A take-back returns to the revision before the release, and follows only the updates of secrets
+ * that were undone meanwhile (docs/reference/protected-projects.md, "What a rollback leaves"). */
+static bool is_taken_back_to(const struct store *s, const Skep__Project *p, const Skep__Service *to,
+                             const ProtobufCMessage *file)
+{
+    const Skep__History *h = revisions_of_service(s, to->id);
+    const Skep__Revision *before = NULL;
+
+    if (p == NULL || p->release == NULL || p->meta->version != to->meta->version ||
+        object_meta(file)->version > p->release->since_version)
+        return false;
+    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
+        const Skep__HistoryEntry *entry = h->entries[i];
+
+        if (entry->n_members > 0 && entry->members[0]->spec_version <= p->release->since_version)
+            before = store_revision(s, to->id, entry->members[0]->spec_version);
+    }
+    return before != NULL && file_is_used(before->spec, object_id(file));
+}
+
 /* An automatic rollback may undo an operator's own step back, so the previous spec is allowed
  * (docs/reference/secrets.md, "Rolling a service back"). So is the undoing of a
  * release's rollback (docs/reference/protected-projects.md, "How a rollback is judged"). */
@@ -163,7 +184,8 @@ static int check_direction(const struct store *s, const Skep__Service *from,
         const char *id = *file_use_at(to->spec, i).id;
         const ProtobufCMessage *file = store_get(s, SECRET, id);
 
-        if (file_is_used(from->spec, id) || file_is_used(from->previous_spec, id))
+        if (file_is_used(from->spec, id) || file_is_used(from->previous_spec, id) ||
+            is_taken_back_to(s, p, to, file))
             continue;
         const ProtobufCMessage *left = store_get(s, SECRET, *file_use_at(from->spec, i).id);
 

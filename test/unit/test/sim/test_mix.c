@@ -356,6 +356,11 @@ TEST(a_returning_host_gets_no_task_whose_secret_was_removed)
     ck_assert_str_eq(mix_run(UINT64_C(66422656475802), NULL).broken, "");
 }
 
+TEST(a_take_back_returns_to_the_secret_that_a_paused_service_had)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(13651936958959), NULL).broken, "");
+}
+
 /* A host stays away in its turn, and one shuts down while another is drained. */
 TEST(the_rules_hold_while_hosts_are_patched)
 {
