@@ -4,6 +4,7 @@
 #include "managerd/model/release.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
+#include "managerd/store/revisions.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 
@@ -113,6 +114,30 @@ static bool gives_way(const struct store *s, const Skep__Task *t)
     return false;
 }
 
+/* Tells whether t was condemned by a take-back that an update has replaced while the stop was on
+ * its way. The result is the same as if the update had come a moment later. */
+static bool was_just_condemned(const struct life *l, const struct member *m, const Skep__Task *t)
+{
+    const Skep__History *h = revisions_of_service(l->world.store, t->service_id);
+    struct store_iter it;
+
+    if (l->releases.judge == NULL || !life_may_predate(l, m->commanded_ms) || h->n_entries < 2)
+        return false;
+    const Skep__HistoryEntry *back = h->entries[h->n_entries - 2];
+
+    if (back->cause != SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK)
+        return false;
+    const unsigned former = release_of(
+        store_revision(l->world.store, t->service_id, back->members[0]->spec_version)->spec);
+
+    for (const Skep__Task *o = life_tasks(l, m, &it); o != NULL; o = store_iter_next(&it)) {
+        if (o->running_at != 0 && life_spec_of(l, o) != NULL &&
+            release_of(life_spec_of(l, o)) == former)
+            return release_of(life_spec_of(l, t)) != former;
+    }
+    return false;
+}
+
 void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
 {
     const Skep__Service *service = life_service(l, m);
@@ -122,7 +147,7 @@ void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
     if (service_is_job(service->spec) || !is_ready(node) || gives_way(l->world.store, t) ||
         service->run_state != SKEP__RUN_STATE__RUN_ACTIVE || life_may_predate(l, l->disturbed_ms))
         return;
-    if (cluster_task_is_condemned(l->world.store, t))
+    if (cluster_task_is_condemned(l->world.store, t) || was_just_condemned(l, m, t))
         return;
     const struct successors s = successors_of(l, m, t);
     bool drained = node->spec->availability == AVAILABILITY(DRAIN);

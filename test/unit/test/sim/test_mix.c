@@ -361,6 +361,11 @@ TEST(a_take_back_returns_to_the_secret_that_a_paused_service_had)
     ck_assert_str_eq(mix_run(UINT64_C(13651936958959), NULL).broken, "");
 }
 
+TEST(an_update_overtakes_the_stop_of_a_failed_release)
+{
+    ck_assert_str_eq(mix_run(94200060, NULL).broken, "");
+}
+
 /* A host stays away in its turn, and one shuts down while another is drained. */
 TEST(the_rules_hold_while_hosts_are_patched)
 {
