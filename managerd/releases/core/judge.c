@@ -3,6 +3,7 @@
 #include "common/model/node.h"
 #include "common/model/reason.h"
 #include "common/model/service.h"
+#include "common/text.h"
 #include "common/text_list.h"
 #include "managerd/releases/core/look.h"
 #include "managerd/store/levels.h"
@@ -75,8 +76,12 @@ static void look_at_release(const struct release_look *l, struct findings *x)
     release_look_at_trial(l, &x->facts);
     if (release_is_under_way(l))
         w->step_ms = l->env->now_ms;
+    /* The watch remembers the rest of the excuse, because the stopped task may leave the history.
+     */
     if (l->env->wall_ns < excused_until)
-        w->counted_ms = l->env->now_ms;
+        w->counted_ms =
+            l->env->now_ms + (uint64_t)MIN((excused_until - l->env->wall_ns) / TEXT_NS_PER_MS,
+                                           (int64_t)RELEASE_RECONNECT_MS);
     w->unrepaired |= x->unrepaired != NULL;
     if (!w->unrepaired)
         w->repaired_ms = l->env->now_ms;

@@ -366,6 +366,11 @@ TEST(an_update_overtakes_the_stop_of_a_failed_release)
     ck_assert_str_eq(mix_run(94200060, NULL).broken, "");
 }
 
+TEST(the_stop_of_a_database_is_excused_without_a_history_of_tasks)
+{
+    ck_assert_str_eq(mix_run_releases(83001157, NULL).broken, "");
+}
+
 /* A host stays away in its turn, and one shuts down while another is drained. */
 TEST(the_rules_hold_while_hosts_are_patched)
 {

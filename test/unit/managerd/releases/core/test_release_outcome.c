@@ -48,6 +48,30 @@ TEST(requests_that_hung_in_the_old_tasks_do_not_count)
     ck_assert_int_eq(release()->rollback, ROLLBACK(UNWATCHED));
 }
 
+#define FOLDER                                                                                     \
+    "task.container.mounts[0].type=BIND task.container.mounts[0].source=/db "                      \
+    "task.container.mounts[0].target=/db"
+
+TEST(a_stop_is_excused_although_its_task_leaves_the_history)
+{
+    Skep__Cluster cluster = *store_cluster(w->store);
+    Skep__ClusterSpec spec = *cluster.spec;
+
+    spec.task_history_limit = 0;
+    cluster.spec = &spec;
+    store_tx_update(w->tx, &cluster.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    per_second = 20;
+    send("db", "db:1", FOLDER);
+    ends_as(RELEASE(PASSED), "");
+    send("db", "db:2", FOLDER);
+    visit(1);
+    noise_percent = 100; /* its clients connect again */
+    visit(9);
+    noise_percent = 0;
+    ends_as(RELEASE(PASSED), "");
+}
+
 /* ---- the watch of the rollback ---- */
 
 #define YEARLY "replicated_job.max_concurrent=1 schedule.expression=@yearly"
@@ -307,15 +331,12 @@ TEST(a_service_that_stays_stopped_does_not_condemn_the_release_of_another)
 
 TEST(nothing_returns_to_a_version_whose_database_was_renamed)
 {
-    const char *data = "task.container.mounts[0].type=BIND task.container.mounts[0].source=/db "
-                       "task.container.mounts[0].target=/db";
-
-    send("db", "db:1", data);
+    send("db", "db:1", FOLDER);
     ends_as(RELEASE(PASSED), "");
     store_tx_author(w->tx, "operator", 7);
     ck_assert_int_eq(world_service_remove(w, "db"), 0);
     store_tx_author(w->tx, "operator", 7);
-    send("store", "db:1", data);
+    send("store", "db:1", FOLDER);
     store_tx_author(w->tx, "operator", 7);
     send("web", "bad:2", WEB);
     ends_as(RELEASE(FAILED), "requests");
