@@ -18,6 +18,7 @@ enum {
     GLIMPSE_MIN = 3,
     ACQUITTAL_MIN = 5,
     REQUESTS_MIN = 20,
+    COMPARED_MIN = 100, /* twenty requests cannot tell an outage from a site that serves a third */
 };
 
 struct visited {
@@ -216,13 +217,14 @@ enum release_trial release_trial_requests(const struct release_look *l)
     return few ? TRIAL_TOO_FEW : TRIAL_SOUND;
 }
 
-struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms)
+static struct recent_count count_latest(const struct release_look *l, uint64_t from_ms,
+                                        uint64_t least)
 {
     struct recent_count all = { 0 };
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         const struct recent_count own =
-            recent_latest(v->recent, from_ms, ago(l, RELEASE_CONFIRM_MS), REQUESTS_MIN);
+            recent_latest(v->recent, from_ms, ago(l, RELEASE_CONFIRM_MS), least);
 
         all.requests += own.requests;
         all.failed += own.failed;
@@ -230,11 +232,16 @@ struct recent_count release_latest_requests(const struct release_look *l, uint64
     return all;
 }
 
+struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms)
+{
+    return count_latest(l, from_ms, REQUESTS_MIN);
+}
+
 struct recent_count release_requests_after(const struct release_look *l)
 {
     const uint64_t from_ms = MAX(l->watch->step_ms + RELEASE_RECONNECT_MS, l->watch->counted_ms);
 
-    return l->env->now_ms >= from_ms + RELEASE_CONFIRM_MS ? release_latest_requests(l, from_ms)
+    return l->env->now_ms >= from_ms + RELEASE_CONFIRM_MS ? count_latest(l, from_ms, COMPARED_MIN)
                                                           : (struct recent_count){ 0 };
 }
 
