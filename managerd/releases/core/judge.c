@@ -90,7 +90,8 @@ static void look_at_release(const struct release_look *l, struct findings *x)
     /* A release that changes only a route or a migration never gets a new task that serves. */
     x->facts.awaits_tasks = w->step_ms == l->env->now_ms && release_awaits_first_tasks(l);
     x->facts.advances = release_has_advanced(l, l->env->now_ms - w->phase_ms);
-    x->facts.site_fails = release_site_fails(l);
+    /* After a rename the old tasks fail for certain, but requests that hang are counted late. */
+    x->facts.site_fails = release_site_fails(l) || release_renames_server(l);
 }
 
 static void look_at_rollback(const struct release_look *l, struct findings *x)

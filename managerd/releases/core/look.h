@@ -140,6 +140,8 @@ bool release_sum_up(const struct release_look *l);
 /* ---- take_back.c ---- */
 
 void release_note(const struct release_look *l, const char *sentence);
+/* Tells whether the release removes a server with data and adds a service with data. */
+bool release_renames_server(const struct release_look *l);
 /* Gives a spec the current version of each secret or config whose rotation has been undone since
  * that version of the store. Returns whether the spec has changed. */
 bool release_follow_undone(const struct store *s, uint64_t since, Skep__ServiceSpec *spec);

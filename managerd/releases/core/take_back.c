@@ -111,6 +111,15 @@ static bool has_removed_data(const struct release_look *l)
     return false;
 }
 
+bool release_renames_server(const struct release_look *l)
+{
+    EACH_MEMBER (m, l) {
+        if (m->former == NULL && way_back_data_path(m->service->spec) != NULL)
+            return has_removed_data(l);
+    }
+    return false;
+}
+
 static bool shares_route(struct arena *a, const Skep__HttpsSpec *x, const Skep__HttpsSpec *y)
 {
     struct route *xs = NULL, *ys = NULL;

@@ -72,6 +72,28 @@ TEST(a_stop_is_excused_although_its_task_leaves_the_history)
     ends_as(RELEASE(PASSED), "");
 }
 
+TEST(requests_that_hung_during_a_rename_do_not_count)
+{
+    per_second = 20;
+    send("db", "db:1", FOLDER);
+    ends_as(RELEASE(PASSED), "");
+    store_tx_author(w->tx, "operator", 7);
+    ck_assert_int_eq(world_service_remove(w, "db"), 0);
+    store_tx_author(w->tx, "operator", 7);
+    send("store", "slow-5:1", FOLDER);
+    store_tx_author(w->tx, "operator", 7);
+    send("web", "slow-5:2", WEB);
+    per_second = 0; /* a request is counted only when it ends */
+    visit(7);
+    per_second = 20;
+    noise_percent = 50;
+    while (service_is_updating(world_service(w, "web")))
+        visit(1);
+    visit(9);
+    noise_percent = 0;
+    ends_as(RELEASE(PASSED), "");
+}
+
 /* ---- the watch of the rollback ---- */
 
 #define YEARLY "replicated_job.max_concurrent=1 schedule.expression=@yearly"
