@@ -146,13 +146,15 @@ struct recent_count recent_rise(const struct recent *r, uint32_t baseline_ppm, u
     return rise_before(r, 0, baseline_ppm, from_ms);
 }
 
-/* A few failures raise a doubt, but do not show that a route is broken. */
+/* A few failures raise a doubt, but do not show that a route is broken. Among served requests it
+ * takes more, because a site that always fails some has such spells by chance. */
 static uint32_t share_ppm(struct recent_count count)
 {
     const double share =
         (double)(count.failed + PRIOR_FAILED) / (double)(count.requests + PRIOR_REQUESTS);
+    const uint64_t least = count.failed == count.requests ? FAILURES_MIN : 2 * FAILURES_MIN;
 
-    return (uint32_t)(PPM * (count.failed < FAILURES_MIN ? MIN(share, 0.25) : share));
+    return (uint32_t)(PPM * (count.failed < least ? MIN(share, 0.25) : share));
 }
 
 uint32_t recent_baseline_ppm(const struct recent *r, uint64_t now_ms)

@@ -384,3 +384,17 @@ TEST(nothing_returns_to_a_version_whose_database_was_renamed)
     has_image("web", "bad:2");
     ck_assert(service_is_paused(world_service(w, "web")));
 }
+
+/* Six of the last eleven requests have failed, as they do once in a while if 8 % always do. */
+TEST(chance_failures_make_no_repair)
+{
+    per_second = 1;
+    for (int i = 0; i < 11; i++) {
+        noise_percent = i % 2 == 0 ? 100 : 0;
+        visit(1);
+    }
+    noise_percent = 0;
+    send("worker", "reject:2", "");
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    has_image("worker", "worker:1");
+}
