@@ -62,7 +62,8 @@ move_tags() {
         index "linux/$arch=a" linux/s390x=c unknown/unknown=b
 }
 check "the tags move" move_tags
-says "answers from before that are called old" "^A registry was last asked .* ago.*--refresh" ctl image outdated
+says "answers from before that are called old" "^A registry was last asked .* ago.*--refresh" on_m1 'ctl image outdated 2>&1'
+says_not "but not to a cron job" 'last asked' on_m1 'ctl image outdated 2>&1 >/dev/null'
 all="blog_web=outdated,plain=outdated,safe_web=outdated,secret=outdated,shop_db=outdated,shop_web=outdated"
 same "another platform's image and an attestation do not count" "$all" "$(states --refresh)"
 same "each moved tag costs its old and its new manifest" "10 HEAD, 8 GET" "$(counts)"

@@ -8,6 +8,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/image.h"
 #include "ctl/ops/service.h"
+#include "ctl/show/heading.h"
 #include "ctl/show/output.h"
 #include "ctl/spec/content_trust.h"
 #include "ctl/watch/watch.h"
@@ -167,7 +168,7 @@ static int print_outdated(struct ctl *c, Skep__ImageOutdatedResponse *list)
                             states[(size_t)s->state < ARRAY_LEN(states) ? s->state : 0], "Note",
                             s->note, "Command", s->command, "Newest", s->newest));
     }
-    if (age_ns >= TEXT_NS_PER_S && !flags_given(c->flags, "format"))
+    if (age_ns >= TEXT_NS_PER_S && remarks_are_welcome(c) && !flags_given(c->flags, "format"))
         (void)fprintf(
             c->err,
             "A registry was last asked %s. To see a later push, an admin can add --refresh.\n",
