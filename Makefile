@@ -346,6 +346,7 @@ help:
 	@echo "make deb       install what building needs, and make the Debian packages skep and skep-client"
 	@echo "               DEBIAN=12|13 ARCH=amd64|arm64: for another system than this one (root or sudo)"
 	@echo "make dist      make a release in build/dist: packages for hosts, and the client as an archive and an image"
+	@echo "make dist-pins pin the libraries of make dist to Debian's newest sources, and print what has changed"
 	@echo "make platforms tests on Debian 13 and arm64, and of mixed clusters (test/platforms/README.md)"
 	@echo "make deps      install Debian packages for building, testing and the demo (root); make deps-build: for building only"
 	@echo "CC= CFLAGS= CPPFLAGS= LDFLAGS=  DEBUG_INFO=-g  WERROR=1  SAN=address,undefined|thread  FAILPOINTS=1  V=1"

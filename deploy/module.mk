@@ -62,9 +62,11 @@ own-build-folder:
 
 # make dist [ARCHES=amd64]: a release for every supported system; CONTRIBUTING.md describes it.
 ARCHES := amd64 arm64
-.PHONY: dist
+.PHONY: dist dist-pins
 dist: own-build-folder
 	@deploy/dist/dist.sh $(ARCHES)
+dist-pins: own-build-folder
+	@deploy/dist/pins.sh update
 
 ifneq ($(filter $(BUILD_ROOT),$(HOST_SYSTEM) $(SKEP_ROOT)),)
 ifneq ($(CROSS),)

@@ -14,6 +14,7 @@ parts_of test/platforms/run.sh build &
 part_always=1 part release test/cluster/prepare.sh
 part install deploy/test_install.sh
 part makefile test/test_makefile.sh
+part pins test/test_pins.sh
 # The same inputs every time, so that a change is judged by itself. `make fuzz` looks for new ones.
 part fuzz env FUZZ_RUNS=50000 FUZZ_SLOW_RUNS=5000 test/fuzz/run.sh
 part "more seeds" build/release/sim --seeds 101..5000 -j"$jobs"

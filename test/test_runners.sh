@@ -283,7 +283,7 @@ echo "end $0 $*" >>calls
 [ "$*" != "${BROKEN:-none}" ]
 END
 chmod +x bin/make
-for file in build/release/{sim,mix} deploy/{test_install,debian_root}.sh test/{build,tidy,test_runners,test_makefile,torture/short,platforms/{bundle,lend_node}}.sh \
+for file in build/release/{sim,mix} deploy/{test_install,debian_root}.sh test/{build,tidy,test_runners,test_makefile,test_pins,torture/short,platforms/{bundle,lend_node}}.sh \
     test/{cluster,fuzz,vm}/run.sh test/cluster/{images/build,prepare}.sh test/search/test_search.py; do cp bin/make "$file"; done
 for file in test/platforms/{macos,mbedtls4,testing}.sh; do
     printf '%s\n' '#!/bin/bash' '. test/parts.sh' "part ${file##*/} true" summary | install /dev/stdin "$file"

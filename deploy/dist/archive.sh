@@ -1,5 +1,4 @@
 # Reads Debian 13's archive with an apt of its own, which checks the signatures and installs nothing. Sourced.
-# Debian 13 has a supported mbedTLS, and gets security updates.
 . deploy/mirror.sh
 downloads=${SKEP_DOWNLOADS:-$PWD/build/downloads}
 
@@ -22,11 +21,4 @@ archive_update() {
         printf '%s\n' "$kind $key $mirror trixie main" "$kind $key $security trixie-security main"
     done >"$downloads/sources.list"
     archive_apt apt-get update --error-on=any
-}
-
-# archive_source NAME: downloads the newest source package, and prints the path of its .dsc file.
-archive_source() {
-    local file
-    file=$(cd / && archive_apt apt-get source --only-source --print-uris "$1" | awk '$2 ~ /\.dsc$/ { print $2 }' | grep .) &&
-        (cd "$downloads" && archive_apt apt-get source --only-source --download-only "$1" >/dev/null) && echo "$downloads/$file"
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the client's libraries as static ones, from Debian's source packages. Only what has changed is built again.
+# Builds the client's libraries as static ones, from the source packages in pins.txt. Only what has changed is built again.
 #   CC=… AR=… RANLIB=… [CFLAGS=…] deploy/dist/libraries.sh PREFIX TRIPLET
 # PREFIX/list names each with its version and licence, and PREFIX/licences has the texts.
 set -euo pipefail
@@ -45,7 +45,7 @@ build_pcre2() { with_cmake -DPCRE2_BUILD_PCRE2GREP=OFF -DPCRE2_BUILD_TESTS=OFF; 
 build_protobuf-c() { with_configure --disable-protoc; }
 build_uthash() { install -D -m 0644 -t "$prefix/include" src/*.h; }
 
-# build NAME DSC: apt has checked the files against the archive's signature.
+# build NAME DSC: pins.sh has checked the files.
 build() {
     rm -rf "$work"
     dpkg-source --no-check --no-copy -x "$2" "$work"
@@ -59,6 +59,7 @@ build() {
 
 deploy/deps.sh autoconf automake cmake debian-archive-keyring dpkg-dev libtool pkg-config python3
 [ -n "${ARCHIVE_UPDATED:-}" ] || archive_update
+deploy/dist/pins.sh fetch
 # A library that is no longer named here must not be linked unlisted.
 for built in "$prefix"/built/*; do
     declare -F "build_${built##*/}" >/dev/null || rm -rf "${prefix:?}"/{built,include,lib,licences}
@@ -66,8 +67,9 @@ done
 mkdir -p "$prefix"/{licences,built}
 : >"$prefix/list"
 for name in $(compgen -A function build_ | cut -d _ -f 2); do
-    dsc=$(archive_source "$name") built=$prefix/built/$name
-    recipe=$({ cat "$dsc" && declare -f build "build_$name" with_cmake with_configure && echo "$CFLAGS" && $CC --version; } | sha256sum)
+    pins=$(grep "^$name " deploy/dist/pins.txt) built=$prefix/built/$name
+    dsc=$downloads/$(awk '$3 ~ /\.dsc$/ { print $3 }' <<<"$pins")
+    recipe=$({ echo "$pins" && declare -f build "build_$name" with_cmake with_configure && echo "$CFLAGS" && $CC --version; } | sha256sum)
     if [ "$recipe" != "$(cat "$built" 2>/dev/null)" ]; then
         echo "building $(basename "$dsc" .dsc) for $triplet"
         rm -f "$built"
