@@ -397,7 +397,9 @@ bool side_status(const struct side_facts *f, Skep__MirrorStatus *ret)
     ret->progress = f->progress;
     if (proves(f) && f->drbd.exists)
         report_proof(f, ret);
-    ret->stored = is_accepted(f) ? NULL : (Skep__MirrorAssignment *)f->stored;
+    /* A former side shows its record, because a removal comes without a new epoch. */
+    ret->stored =
+        is_accepted(f) && !is_former(f->stored) ? NULL : (Skep__MirrorAssignment *)f->stored;
     /* The leader forgets a disk that is absent, so a removal counts only when it is complete. */
     if (is_removed(f) && f->stored != NULL && ret->disk == SKEP__MIRROR_STATUS__DISK__ABSENT)
         ret->disk = SKEP__MIRROR_STATUS__DISK__UNKNOWN;

@@ -267,9 +267,11 @@ static bool is_deleted(const struct look *l, const Skep__MirrorSide *side)
     const Skep__MirrorStatus *status = look_status(l, side);
     const Skep__MirrorSide *told = mirror_former_side_on(l->stored, side->node_id);
 
-    /* A host that does not report the disk may yet get an earlier assignment, and store that. */
+    /* A host that does not report the disk may yet get an earlier assignment, and store that. One
+     * that shows a record has not heard of the removal. */
     return status != NULL && status->disk == MIRROR_DISK(ABSENT) && status->epoch == l->m->epoch &&
-           told != NULL && discard_removes_former(l->env->store, l->stored, told);
+           status->stored == NULL && told != NULL &&
+           discard_removes_former(l->env->store, l->stored, told);
 }
 
 void sides_forget_deleted(struct look *l)

@@ -227,6 +227,11 @@ TEST_LOOP(a_lost_disk_leaves_no_record_on_its_host, 0, 2)
     ck_assert_str_eq(mix_run_mirrors(_i == 0 ? 5000056 : 5001194, NULL).broken, "");
 }
 
+TEST(a_lost_disk_leaves_no_record_although_its_removal_begins_late)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10000000000300218), NULL).broken, "");
+}
+
 TEST(a_removed_node_keeps_a_pruned_copy_of_other_data)
 {
     ck_assert_str_eq(mix_run_releases(61053103, NULL).broken, "");

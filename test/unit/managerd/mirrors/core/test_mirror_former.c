@@ -262,3 +262,17 @@ TEST_LOOP(an_older_agent_deletes_it_at_once, 0, 2)
     ck_assert_uint_eq(drbd_disk_count(d, 1), 0);
     ck_assert_uint_eq(mirror()->n_former_sides, 0);
 }
+
+/* The lost disk is given up while the active host is away, and may go as soon as that is back. */
+TEST(its_record_is_deleted_too_if_the_disk_was_lost)
+{
+    power(0, false);
+    run_ms(30000);
+    drbd_lose_disks(d, 1);
+    run_ms(3000);
+    ck_assert_uint_eq(mirror()->n_former_sides, 1);
+    ck_assert_uint_eq(drbd_disk_count(d, 1), 1);
+    power(0, true);
+    run_ms(10000);
+    ck_assert_uint_eq(drbd_disk_count(d, 1), 0);
+}
