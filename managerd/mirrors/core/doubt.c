@@ -161,19 +161,37 @@ static bool is_deleted(const Skep__MirrorStatus *status)
            !status->stored->active && status->stored->peer == NULL;
 }
 
-/* Tells whether all hosts have reported, and none has a disk: the mirror was removed after the
- * backup. */
-static bool is_gone(const struct look *l)
+/* Tells whether an operator has removed the nodes of the current sides after they had reported no
+ * copy, and nothing is known to need the mirror. */
+static bool is_given_up(const struct look *l)
 {
     for (size_t i = 0; i < l->m->n_sides; i++) {
-        if (look_report(l, l->m->sides[i]->node_id) == NULL)
+        if (l->m->sides[i]->whole)
+            return false;
+    }
+    return mirrors_is_lost(l->env->store, l->m) && l->need.service_count == 0 &&
+           !mirrors_has_data(l->env->store, l->m, false);
+}
+
+/* Tells whether all hosts have reported, and none has a disk: the mirror was removed after the
+ * backup. An incomplete disk can never serve, and counts only until the mirror is given up. */
+static bool is_gone(const struct look *l)
+{
+    const bool given_up = is_given_up(l);
+
+    for (size_t i = 0; i < l->m->n_sides; i++) {
+        if (look_report(l, l->m->sides[i]->node_id) == NULL &&
+            !(given_up && node_of(l->env->store, l->m->sides[i]) == NULL))
             return false;
     }
     for (size_t at = 0; at < l->k->report_count; at++) {
         const Skep__MirrorReport *report = l->k->reports[at].message;
 
         for (size_t i = 0; i < report->n_statuses; i++) {
-            if (same(report->statuses[i]->id, l->m->id) && !is_deleted(report->statuses[i]))
+            const Skep__MirrorStatus *s = report->statuses[i];
+
+            if (same(s->id, l->m->id) && !is_deleted(s) &&
+                !(given_up && s->disk == MIRROR_DISK(PARTIAL)))
                 return false;
         }
     }

@@ -261,6 +261,11 @@ TEST(restored_managers_can_use_a_disk_that_hung_when_they_started)
     ck_assert_str_eq(mix_run_mirrors(72001025, NULL).broken, "");
 }
 
+TEST(a_deleted_mirror_goes_although_an_incomplete_disk_is_left)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(35608812770571), NULL).broken, "");
+}
+
 TEST(a_mirror_that_a_leftover_disk_has_brought_back_goes_with_that_disk)
 {
     ck_assert_str_eq(mix_run_mirrors(61021041, NULL).broken, "");

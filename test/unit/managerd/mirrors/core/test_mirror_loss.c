@@ -430,3 +430,42 @@ TEST(restored_managers_offer_a_copy_that_could_not_be_attached_at_first)
     run_ms(30000);
     expect_serving("n1");
 }
+
+enum { INCOMPLETE, HAS_VOLUME, IS_WHOLE, NOT_ATTACHED, MAY_REJOIN, LEFTOVER_COUNT };
+
+/* n0 has deleted its disk since the backup, and n1 has not. Only in the first case is it certain
+ * that nothing on the mirror can be used again. */
+TEST_LOOP(restored_managers_give_up_a_deleted_mirror_with_its_node, 0, LEFTOVER_COUNT)
+{
+    Skep__MirrorStatus *status = MESSAGE_NEW(&arena, mirror_status);
+    Skep__MirrorReport report = SKEP__MIRROR_REPORT__INIT;
+    Skep__Mirror *backup = copy_of(&mirror()->base);
+
+    ck_assert_int_eq(world_service_remove(w, "db"), 0);
+    run_ms(3000);
+    if (_i != HAS_VOLUME)
+        store_tx_remove(w->tx, SKEP__KIND__KIND_VOLUME, data()->id, 0);
+    backup->sides[1]->state = MIRROR_STATE(STALE);
+    backup->sides[1]->whole = false;
+    status->id = backup->id;
+    status->disk_id = backup->sides[1]->disk_id;
+    status->disk = _i == IS_WHOLE       ? SKEP__MIRROR_STATUS__DISK__WHOLE
+                   : _i == NOT_ATTACHED ? SKEP__MIRROR_STATUS__DISK__UNKNOWN
+                                        : SKEP__MIRROR_STATUS__DISK__PARTIAL;
+    LIST_ADD(&arena, report.n_statuses, report.statuses, status);
+    drbd_wipe(d, 0);
+    drbd_set_agent(d, 0, _i != MAY_REJOIN);
+    drbd_set_agent(d, 1, false);
+    restore(backup);
+    run_ms(3000);
+    keeper_check_sessions(drbd_keeper(d), NULL, NULL);
+    (void)keeper_report(drbd_keeper(d), "n1", &report);
+    world_wake_cores(w);
+    world_run_ms(w, 1000);
+    ck_assert(mirror()->in_doubt);
+    world_node_remove(w, "n0");
+    world_run_ms(w, 1000);
+    const Skep__Mirror *m = mirrors_get(w->store, "m1");
+
+    ck_assert_int_eq(m != NULL && m->in_doubt && m->formatted, _i != INCOMPLETE);
+}
