@@ -221,6 +221,8 @@ static bool note_absent(struct recorder *r, Skep__Volume *v)
     bool unlisted = volume_name_is_random(volume_name(v)) ? !r->in->request->has_all_anonymous
                                                           : r->in->request->truncated;
 
+    if (!unlisted && mirror_moves_void_claim(r->env->store, v, r->in) && !is_inconclusive(r, v))
+        return false;
     if (unlisted || (kept && (!seen || (v->missing && v->loss <= SKEP__VOLUME_LOSS__LOSS_REMOVED))))
         return true;
     if (is_inconclusive(r, v)) {

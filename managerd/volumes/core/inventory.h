@@ -30,4 +30,8 @@ bool inventory_covers(const struct store *s, const struct inventory *in, const c
 void inventory_copies(const struct core_env *env, struct inventory *in, struct arena *a,
                       Skep__Volume *v);
 
+/* Tells whether a list that lacks v proves that it was never created, and a mirror has taken its
+ * task's other data to another node. No move can bring such a volume there (mirror_moves.c). */
+bool mirror_moves_void_claim(const struct store *s, const Skep__Volume *v, struct inventory *in);
+
 #endif

@@ -4,11 +4,13 @@
 
 #include "common/model/node.h"
 #include "common/model/mirror.h"
+#include "common/model/task.h"
 #include "common/text.h"
 #include "managerd/model/discard.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/store/each.h"
 #include "managerd/volumes/core/internal.h"
+#include "managerd/volumes/core/inventory.h"
 
 static bool is_on(const Skep__VolumeHost *host, const Skep__Node *node)
 {
@@ -88,6 +90,37 @@ static const Skep__Mirror *destination_of(const struct store *s, const Skep__Vol
 bool mirror_moves_govern(const struct store *s, const Skep__Volume *v)
 {
     return v->mirror_id[0] != '\0' || mirrored_companion(s, v) != NULL;
+}
+
+static bool is_only_claimed(const struct store *s, const Skep__Volume *v)
+{
+    /* Restored managers may have missed that it was created and has moved on. */
+    return (uint64_t)(v->meta->created_at / TEXT_NS_PER_S) > store_cluster(s)->generation &&
+           !volume_has_existed(v) && v->seen_on[0] == '\0' && v->size_bytes == 0 &&
+           v->n_copies == 0 && v->operation == NULL && !v->anonymous && !v->remote &&
+           (v->last_move == NULL || v->last_move->error[0] != '\0');
+}
+
+bool mirror_moves_void_claim(const struct store *s, const Skep__Volume *v, struct inventory *in)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const Skep__Volume *other = is_only_claimed(s, v) ? mirrored_companion(s, v) : NULL;
+    const uint64_t since = in->request->since;
+    struct store_iter it;
+
+    if (other == NULL)
+        return false;
+    in->missing = true; /* nothing else would tell the host to send a later list */
+    /* A task can write before it is reported as running, so the list must be newer than its end. */
+    for (const Skep__Task *t = store_node_tasks(s, in->node_id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        const struct volume_uses uses = volume_uses_of_task(&a, s, t);
+
+        if (volume_uses_find(&uses, volume_name(v)) != NULL &&
+            (!task_has_ended(t) || t->running_at != 0 || t->meta->version > since))
+            return false;
+    }
+    return strcmp(other->holder->node_id, in->node_id) != 0 && other->meta->version <= since;
 }
 
 bool mirror_moves_demand(const struct plan *p, const char *node_id)

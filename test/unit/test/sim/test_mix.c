@@ -320,6 +320,11 @@ TEST(a_move_that_is_turned_back_waits_for_its_mirror)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(68769338056077), NULL).broken, "");
 }
 
+TEST(a_claim_on_a_volume_that_was_never_created_follows_the_mirror)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(38714455876251), NULL).broken, "");
+}
+
 TEST(an_operator_may_fail_over_to_what_another_replica_has_left)
 {
     ck_assert_str_eq(mix_run(UINT64_C(8713718425476), NULL).broken, "");

@@ -103,3 +103,54 @@ TEST(a_volume_that_was_set_aside_returns_when_its_mirror_is_mounted_late)
     run_s(120);
     expect_at_rest(false);
 }
+
+enum { UNCREATED, WRITTEN, HAS_RUN, AFTER_RESTORE, CLAIM_CASE_COUNT };
+
+/* The mirror leaves its host before that has listed the task's other volume. */
+TEST_LOOP(a_claim_stays_behind_only_if_its_volume_may_exist, 0, CLAIM_CASE_COUNT)
+{
+    deploy("db", MIRROR DATA);
+    run_s(10);
+    const char *former = active();
+
+    world_node_connect(&w, former, false);
+    run_s(120);
+    ck_assert_str_ne(active(), former);
+    const Skep__Node *node = store_node(w.store, former);
+    Skep__Volume v = volume_draft(&arena, &w.prng, "wal", node);
+    Skep__Cluster cluster = *store_cluster(w.store);
+
+    spec_set_all(&v.base, &arena, "claims[0].service=db claims[0].slot=1");
+    store_tx_create(w.tx, &v.base);
+    if (_i == WRITTEN)
+        make(former, "wal", "")->writes = 7;
+    if (_i == AFTER_RESTORE) {
+        cluster.generation = (uint64_t)(w.wall_ns / 1000000000) + 1;
+        store_tx_update(w.tx, &cluster.base, 0, 0);
+    }
+    if (_i == HAS_RUN) {
+        Skep__Task *t = (Skep__Task *)message_clone_arena(&arena, &newest_task("db")->base);
+
+        t->id = keep(id_from_prng(&w.prng).s);
+        t->meta = NULL;
+        t->node_id = node->id;
+        t->desired_state = t->status->state = SKEP__TASK_STATE__TASK_SHUTDOWN;
+        ck_assert_int_ne(t->running_at, 0);
+        ck_assert_int_eq(world_apply(&w, w.tx), 0);
+        deploy("db", MIRROR DATA VOLUME(1, "wal") MOUNT(1) "volume_unmirrored=true");
+        t->spec_version = world_service(&w, "db")->meta->spec_version;
+        store_tx_create(w.tx, &t->base);
+    }
+    ck_assert_int_eq(world_apply(&w, w.tx), 0);
+    deploy("db", MIRROR DATA VOLUME(1, "wal") MOUNT(1) "volume_unmirrored=true");
+    run_s(10);
+    ck_assert_str_eq(volume("wal")->holder->node_id, former);
+    world_node_connect(&w, former, true);
+    returned_ms = w.now_ms;
+    run_s(60);
+    ck_assert_str_eq(volume("wal")->holder->node_id, _i <= WRITTEN ? active() : former);
+    if (_i > WRITTEN)
+        return;
+    expect_at_rest(true);
+    ck_assert_uint_eq(find(active(), "wal", "")->writes, _i == WRITTEN ? 7 : 0);
+}
