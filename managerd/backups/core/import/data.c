@@ -4,6 +4,7 @@
 #include "common/model/image_name.h"
 #include "common/model/service.h"
 #include "common/model/title.h"
+#include "common/text_list.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/model/image_use.h"
 #include "managerd/model/restores.h"
@@ -113,6 +114,16 @@ static bool was_divided(const struct import *im, const char *path)
     return false;
 }
 
+static bool has_come_back(const struct import *im, const char *path)
+{
+    EACH_OBJECT (Skep__BackupRun, run, im->trial, KIND(BACKUP_RUN)) {
+        if (run->meta->version >= im->earlier->meta->version &&
+            find_step(run, path, true) != NULL && !has_divided(run, path))
+            return true;
+    }
+    return false;
+}
+
 bool import_is_wanted(const struct import *im, const struct restore_part *part, bool is_absent)
 {
     const char *path = part->snapshot->item->path;
@@ -120,11 +131,8 @@ bool import_is_wanted(const struct import *im, const struct restore_part *part, 
 
     if (!im->only_data)
         return import_is_whole(im) || part->service_count > 0;
-    EACH_OBJECT (Skep__BackupRun, run, im->trial, KIND(BACKUP_RUN)) {
-        if (run->meta->version >= im->earlier->meta->version &&
-            find_step(run, path, true) != NULL && !has_divided(run, path))
-            return false;
-    }
+    if (has_come_back(im, path))
+        return false;
     for (size_t i = 0; i < part->service_count && !is_absent; i++) {
         const Skep__Service *service =
             import_counterpart(im, store_service(im->former, part->service_ids[i]));
@@ -136,6 +144,52 @@ bool import_is_wanted(const struct import *im, const struct restore_part *part, 
         is_awaited = true;
     }
     return find_step(im->earlier, path, false) != NULL && (is_absent || is_awaited);
+}
+
+/* Lets the service wait for this run's attempt at an item, which fails if there is none. */
+static void await_item(struct import *im, const Skep__BackupStep *earlier, const char *service_id)
+{
+    const char *path = earlier->snapshot->item->path;
+    bool found = false;
+
+    for (size_t i = 0; i < im->part_count; i++) {
+        if (strcmp(im->parts[i].snapshot->item->path, path) != 0)
+            continue;
+        add_user(im, &im->parts[i], service_id);
+        found = true;
+    }
+    for (size_t i = 0; i < im->failure_count; i++) {
+        Skep__BackupStep *step = im->failures[i];
+
+        if (strcmp(step->snapshot->item->path, path) != 0)
+            continue;
+        restore_list_add(im->arena, &step->service_ids, &step->n_service_ids, service_id);
+        found = true;
+    }
+    if (found)
+        return;
+    struct restore_part part = { .snapshot = import_copy(im, earlier->snapshot) };
+
+    add_user(im, &part, service_id);
+    import_add_failure(im, &part,
+                       part.snapshot->id[0] == '\0'
+                           ? arena_strdup(im->arena, earlier->error)
+                           : "this backup has it for no such service; choose another with --at");
+}
+
+void import_await_earlier_items(struct import *im, const char *service_id)
+{
+    for (size_t i = 0; i < im->earlier->n_steps; i++) {
+        const Skep__BackupStep *step = im->earlier->steps[i];
+
+        if (step->action != SKEP__BACKUP_STEP__ACTION__FETCH ||
+            !text_list_has(step->service_ids, step->n_service_ids, service_id))
+            continue;
+        if (step->snapshot->item->type == TYPE(IMAGE)
+                ? step->state != SKEP__BACKUP_STEP__STATE__DONE
+                : !has_come_back(im, step->snapshot->item->path))
+            await_item(im, step, service_id);
+    }
 }
 
 /* ---- volumes ---- */

@@ -113,6 +113,8 @@ void import_add_failure(struct import *im, const struct restore_part *part, cons
 /* Tells whether this request restores the part. One that continues a recovery never replaces data
  * that has come back since with all of its group, or on which a service has run. */
 bool import_is_wanted(const struct import *im, const struct restore_part *part, bool is_absent);
+/* Keeps a service stopped until all that the earlier run had to bring for it has come back. */
+void import_await_earlier_items(struct import *im, const char *service_id);
 
 /* review.c */
 /* Keeps the services stopped whose data cannot come back, and names all that is left behind. */

@@ -61,7 +61,23 @@ static bool was_meant_to_run(const struct import *im, const Skep__Service *forme
 
 static void choose_starts(struct import *im, struct restore_plan *plan)
 {
-    plan->start_ids = arena_array(im->arena, im->service_count + 1, sizeof(char *));
+    const size_t earlier_count = im->only_data ? im->earlier->n_steps : 0;
+
+    plan->start_ids = arena_array(im->arena, im->service_count + earlier_count + 1, sizeof(char *));
+    /* The earlier run may have read another state. Only that run knows a service that this state
+     * lacks, or has from before `down` and `up`. */
+    for (size_t i = 0; i < earlier_count; i++) {
+        const Skep__BackupStep *step = im->earlier->steps[i];
+        const Skep__Service *present = step->action == SKEP__BACKUP_STEP__ACTION__START
+                                           ? store_service(im->trial, step->service_ids[0])
+                                           : NULL;
+
+        if (present == NULL || !import_awaits_start(present) ||
+            store_service(im->former, present->id) != NULL)
+            continue;
+        import_await_earlier_items(im, present->id);
+        plan->start_ids[plan->start_count++] = present->id;
+    }
     for (size_t i = 0; i < im->service_count; i++) {
         const struct import_service *s = &im->services[i];
         const Skep__Service *present = store_service(im->trial, s->former->id);
@@ -84,10 +100,13 @@ static void name_services(struct import *im, const Skep__BackupRun *run)
 
         if (step->snapshot != NULL || step->n_service_ids == 0)
             continue;
+        const char *id = step->service_ids[0];
+        const struct store *s = store_service(im->former, id) != NULL ? im->former : im->trial;
+
         step->snapshot = MESSAGE_NEW(im->arena, backup_snapshot);
         step->snapshot->item = MESSAGE_NEW(im->arena, backup_item);
         step->snapshot->item->service =
-            store_service(im->former, step->service_ids[0])->spec->annotations->name;
+            arena_strdup(im->arena, object_name(&store_service(s, id)->base));
     }
 }
 

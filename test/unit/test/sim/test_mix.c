@@ -335,6 +335,11 @@ TEST(a_restore_finds_volumes_that_are_together_only_under_earlier_names)
     ck_assert_str_eq(mix_run_months(UINT64_C(32132903304185), NULL).broken, "");
 }
 
+TEST(a_repeated_recovery_starts_a_service_that_an_older_state_has_under_another_id)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(7350000257), NULL).broken, "");
+}
+
 TEST(a_restore_overtakes_the_removal_of_what_a_move_has_left_on_a_mirror)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(89312460872083), NULL).broken, "");

@@ -214,3 +214,54 @@ TEST_LOOP(a_folder_is_not_replaced_in_silence_under_another_stack, 0, 2)
     ck_assert(_i == 0 ? has_note("service copy of stack trial")
                       : strstr(error.message, "service copy of stack trial") != NULL);
 }
+
+/* ---- a repeated command that reads another state ---- */
+
+/* Makes the former state one from before `down` and `up`. */
+static void give_wiki_another_id(const char *fields)
+{
+    Skep__Service *s = fixture_service(&old, "earlier", "wiki", 1);
+
+    ck_assert_int_eq(control_validate_service(spec_service(&old.arena, "wiki", fields), &old.arena,
+                                              &s->spec, &error),
+                     0);
+    store_tx_remove(old.tx, KIND(SERVICE), "wiki", 0);
+    ck_assert_int_eq(fixture_apply(&old, NULL, NULL), 0);
+    add(&old, s, "waits_by_default=true");
+    back_up(NULL);
+}
+
+/* In the second case, the volume fails once more. */
+TEST_LOOP(a_service_of_another_id_starts_when_its_volume_is_back, 0, 2)
+{
+    add_two_databases();
+    back_up(NULL);
+    recover_fully("pages");
+    give_wiki_another_id(IN_STACK("docs") MOUNT("pages"));
+    if (_i == 1) {
+        recover_fully("pages");
+        ck_assert(!is_started("wiki"));
+    }
+    recover_fully(NULL);
+    ck_assert_str_eq(fetched(), "pages@id-x ");
+    ck_assert(is_started("wiki"));
+    ck_assert_str_eq(run->error, "");
+}
+
+TEST(a_service_stays_stopped_for_data_that_the_other_state_lacks)
+{
+    add_two_databases();
+    back_up(NULL);
+    recover_fully("pages");
+    store_tx_remove(old.tx, KIND(VOLUME), volume_first_named(old.s, "pages")->id, 0);
+    give_wiki_another_id(IN_STACK("docs"));
+    for (int i = 0; i < 2; i++) {
+        recover_fully(NULL);
+        ck_assert(!is_started("wiki"));
+        ck_assert_msg(strstr(run->error, "pages") != NULL, "the error is '%s'", run->error);
+    }
+    request->dry_run = true;
+    ck_assert_int_eq(recover(0), 0);
+    ck_assert_int_eq(run->steps[1]->action, SKEP__BACKUP_STEP__ACTION__START);
+    ck_assert_str_eq(run->steps[1]->snapshot->item->service, "wiki");
+}
