@@ -18,7 +18,6 @@ enum {
     GLIMPSE_MIN = 3,
     ACQUITTAL_MIN = 5,
     REQUESTS_MIN = 20,
-    COMPARED_MIN = 100, /* twenty requests cannot tell an outage from a site that serves a third */
 };
 
 struct visited {
@@ -217,14 +216,13 @@ enum release_trial release_trial_requests(const struct release_look *l)
     return few ? TRIAL_TOO_FEW : TRIAL_SOUND;
 }
 
-static struct recent_count count_latest(const struct release_look *l, uint64_t from_ms,
-                                        uint64_t least)
+struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms)
 {
     struct recent_count all = { 0 };
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         const struct recent_count own =
-            recent_latest(v->recent, from_ms, ago(l, RELEASE_CONFIRM_MS), least);
+            recent_latest(v->recent, from_ms, ago(l, RELEASE_CONFIRM_MS), REQUESTS_MIN);
 
         all.requests += own.requests;
         all.failed += own.failed;
@@ -232,17 +230,21 @@ static struct recent_count count_latest(const struct release_look *l, uint64_t f
     return all;
 }
 
-struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms)
-{
-    return count_latest(l, from_ms, REQUESTS_MIN);
-}
-
+/* All routes count for the same time, or a quiet one would weigh more than before the rollback. */
 struct recent_count release_requests_after(const struct release_look *l)
 {
     const uint64_t from_ms = MAX(l->watch->step_ms + RELEASE_RECONNECT_MS, l->watch->counted_ms);
+    struct recent_count all = { 0 };
 
-    return l->env->now_ms >= from_ms + RELEASE_CONFIRM_MS ? count_latest(l, from_ms, COMPARED_MIN)
-                                                          : (struct recent_count){ 0 };
+    if (l->env->now_ms < from_ms + RELEASE_CONFIRM_MS)
+        return all;
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        const struct recent_count own = recent_since(v->recent, from_ms);
+
+        all.requests += own.requests;
+        all.failed += own.failed;
+    }
+    return all;
 }
 
 bool release_sum_up(const struct release_look *l)

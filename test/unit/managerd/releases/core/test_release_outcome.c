@@ -160,6 +160,38 @@ TEST(a_quiet_site_shows_with_time_that_its_rollback_is_worse)
     has_image("web", "web:2");
 }
 
+/* A second passes, in which b.test gets four requests. */
+static void visit_both(bool second_fails)
+{
+    Skep__TrafficReportRequest report = SKEP__TRAFFIC_REPORT_REQUEST__INIT;
+    const struct traffic_counts c = { .served = second_fails ? 0 : 4,
+                                      .failures[0] = second_fails ? 4 : 0 };
+    Skep__RouteCounts *counts = traffic_counts_pack(&arena, &c);
+
+    visit(1);
+    counts->service_id = world_service(w, "web")->id;
+    counts->route = (char *)"b.test";
+    counts->age_ms = 999;
+    report.id = w->now_ms;
+    report.routes = &counts;
+    report.n_routes = 1;
+    (void)traffic_take(&traffic, w->store, "n1", &report, w->now_ms);
+}
+
+TEST(a_quiet_route_that_fails_alike_does_not_undo_a_rollback)
+{
+    per_second = 20;
+    send("web", "web:1", WEB " https.routes[1]=b.test:80");
+    traffic_deinit(&traffic); /* it knows only the first route */
+    for (int i = 0; i < 60; i++)
+        visit_both(false);
+    send("web", "web:2", WEB " https.routes[1]=b.test:80");
+    for (int i = 0; i < 120; i++)
+        visit_both(i >= 5);
+    contains(last_note(), "The former version has failed too");
+    has_image("web", "web:1");
+}
+
 TEST(the_judge_steps_back_only_once)
 {
     send("web", "web:2", WEB);
