@@ -146,6 +146,27 @@ bool import_is_wanted(const struct import *im, const struct restore_part *part, 
     return find_step(im->earlier, path, false) != NULL && (is_absent || is_awaited);
 }
 
+/* Tells whether this run has judged for itself if the service needs the item. */
+static bool is_judged(const struct import *im, const Skep__BackupItem *item, const char *service_id)
+{
+    for (size_t i = 0; i < im->items.count; i++) {
+        const struct backup_item *it = &im->items.items[i];
+
+        if (strcmp(it->item->path, item->path) == 0 &&
+            text_list_has(it->service_ids, it->service_count, service_id))
+            return true;
+    }
+    /* Neither images nor volumes on other storage are items of a service. */
+    if (item->type == TYPE(IMAGE))
+        return store_service(im->former, service_id) != NULL;
+    for (const Skep__Volume *v = volume_first_named(im->trial, item->name); v != NULL;
+         v = volume_next_named(im->trial, v)) {
+        if (v->remote && item->path[0] == '\0')
+            return true;
+    }
+    return false;
+}
+
 /* Lets the service wait for this run's attempt at an item, which fails if there is none. */
 static void await_item(struct import *im, const Skep__BackupStep *earlier, const char *service_id)
 {
@@ -166,7 +187,7 @@ static void await_item(struct import *im, const Skep__BackupStep *earlier, const
         restore_list_add(im->arena, &step->service_ids, &step->n_service_ids, service_id);
         found = true;
     }
-    if (found)
+    if (found || is_judged(im, earlier->snapshot->item, service_id))
         return;
     struct restore_part part = { .snapshot = import_copy(im, earlier->snapshot) };
 

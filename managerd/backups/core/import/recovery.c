@@ -84,6 +84,8 @@ static void choose_starts(struct import *im, struct restore_plan *plan)
 
         if (present == NULL || !import_awaits_start(present))
             continue;
+        if (im->only_data)
+            import_await_earlier_items(im, present->id);
         if (!was_meant_to_run(im, s->former))
             import_note(im, "service %s stays stopped, as it was at the time of the backup",
                         s->spec->annotations->name);

@@ -265,3 +265,28 @@ TEST(a_service_stays_stopped_for_data_that_the_other_state_lacks)
     ck_assert_int_eq(run->steps[1]->action, SKEP__BACKUP_STEP__ACTION__START);
     ck_assert_str_eq(run->steps[1]->snapshot->item->service, "wiki");
 }
+
+#define ON_A                                                                                       \
+    "task.placement.constraints[0].key=node.hostname task.placement.constraints[0].value=a "
+
+/* The service has got its folder after the older state. */
+TEST(a_service_of_the_same_id_stays_stopped_for_a_folder_that_the_other_state_lacks)
+{
+    add_service(&old, "wiki",
+                ON_A
+                "task.container.mounts[0].source=/srv/wiki task.container.mounts[0].target=/w");
+    back_up(NULL);
+    recover_fully("/srv/wiki");
+    ck_assert(!is_started("wiki"));
+    Skep__Service *s = fixture_edit(&old, KIND(SERVICE), "wiki");
+
+    s->spec->task->container->n_mounts = 0;
+    store_tx_update(old.tx, &s->base, 0, 0);
+    ck_assert_int_eq(fixture_apply(&old, NULL, NULL), 0);
+    back_up(NULL);
+    for (int i = 0; i < 2; i++) {
+        recover_fully(NULL);
+        ck_assert(!is_started("wiki"));
+        ck_assert_msg(strstr(run->error, "/srv/wiki") != NULL, "the error is '%s'", run->error);
+    }
+}
