@@ -215,11 +215,11 @@ static bool is_of_volume(const Skep__Volume *v, const Skep__VolumeCopy *c)
 }
 
 /* Tells whether c was taken after the volume had left `old`. Its generation need not show that,
- * because a holder with a full disk cannot raise it. */
+ * because a holder may have a full disk, or move before it is marked. */
 static bool continues_after(const Skep__Volume *v, const Skep__VolumeCopy *c,
                             const Skep__VolumeCopy *old)
 {
-    return c->role == ROLE(STANDBY) && old->role == ROLE(SUPERSEDED) &&
+    return c->role != ROLE(SUPERSEDED) && old->role == ROLE(SUPERSEDED) &&
            c->taken_at > old->taken_at && old->generation < volume_mark_of(v).wanted_generation;
 }
 
@@ -230,7 +230,7 @@ static bool is_better(const Skep__Volume *v, const Skep__VolumeCopy *c,
     if (is_of_volume(v, c) != is_of_volume(v, than))
         return is_of_volume(v, c);
     if (continues_after(v, c, than) || continues_after(v, than, c))
-        return c->role == ROLE(STANDBY);
+        return than->role == ROLE(SUPERSEDED);
     if (c->generation != than->generation && c->generation != 0 && than->generation != 0)
         return c->generation > than->generation;
     if ((c->role == ROLE(SUPERSEDED)) != (than->role == ROLE(SUPERSEDED)))

@@ -228,3 +228,22 @@ TEST(a_standby_copy_beats_what_was_superseded_before_it)
     ck_assert_int_eq(volume_best_copy(w->store, volume("data"))->role,
                      SKEP__VOLUME_COPY__ROLE__STANDBY);
 }
+
+/* A move keeps the generation too, if it comes before the new holder is marked. */
+TEST(so_does_a_copy_that_a_move_has_left)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    create("db", "volume_standby=3s" DATA "data");
+    run_ms(10000);
+    disks_set_full(d, standby_node(), true);
+    run_ms(5000);
+    lose("n0");
+    ck_assert_int_eq(disks_failover(d, "data"), 0);
+    run_ms(10000);
+    Skep__Volume *v = (Skep__Volume *)message_clone_arena(&a, &volume("data")->base);
+    Skep__VolumeCopy *left = (Skep__VolumeCopy *)volume_best_copy(w->store, v);
+
+    left->role = SKEP__VOLUME_COPY__ROLE__MOVED_AWAY;
+    ck_assert_ptr_eq(volume_best_copy(w->store, v), left);
+}
