@@ -89,7 +89,7 @@ bool mix_patch_waits_for(const struct life *l, const char *node_id)
 {
     const Skep__PatchTurn *turn = patch_turn_of(l->world.store);
 
-    return turn != NULL && strcmp(turn->node_id, node_id) == 0 && l->patch.has_rebooted &&
+    return turn != NULL && strcmp(turn->node_id, node_id) == 0 &&
            store_node(l->world.store, node_id)->description->shutting_down;
 }
 
@@ -103,7 +103,7 @@ void mix_patch_event(struct life *l, const struct store_event *ev)
     if (op != NULL && op->automatic && op->type == VOLUME_TYPE(FAILOVER) &&
         (from->operation == NULL || strcmp(from->operation->id, op->id) != 0) &&
         !volume_is_change_of_sides(op) && mix_patch_waits_for(l, op->source->node_id) &&
-        l->world.now_ms < l->patch.shutdown_ms + HOST_PATCH_MS)
+        l->patch.has_rebooted && l->world.now_ms < l->patch.shutdown_ms + HOST_PATCH_MS)
         life_break(l, "N2: %s fails over during its host's reboot", volume_name(to));
 }
 

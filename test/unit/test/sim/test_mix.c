@@ -401,6 +401,12 @@ TEST(the_rules_hold_while_hosts_are_patched)
 {
     ck_assert_str_eq(mix_run(UINT64_C(100000000000000089), NULL).broken, "");
     ck_assert_str_eq(mix_run_releases(UINT64_C(10000000000600473), NULL).broken, "");
+    ck_assert_str_eq(mix_run(UINT64_C(10026648613160028), NULL).broken, "");
+}
+
+TEST(a_volume_that_moved_right_after_a_failover_is_advised_its_best_copy)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10023797060760121), NULL).broken, "");
 }
 
 TEST(a_seed_takes_the_same_course_again)
