@@ -639,19 +639,22 @@ struct volume_tasks volume_tasks_on(struct arena *a, const struct store *s, cons
     return tasks;
 }
 
-bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, uint64_t slot)
+bool volume_slot_exists(const struct store *s, const Skep__Service *service, uint64_t slot)
 {
     struct store_iter it;
 
-    if (service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
-        slot <= service->spec->replicated->replicas)
-        return false;
     for (const Skep__Task *t = store_slot_tasks(s, service->id, slot, &it);
          t != NULL && t->slot == slot; t = store_iter_next(&it)) {
         if (t->desired_state < SKEP__TASK_STATE__TASK_REMOVE)
-            return false;
+            return true;
     }
-    return true;
+    return false;
+}
+
+bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, uint64_t slot)
+{
+    return service->spec->mode_case == SKEP__SERVICE_SPEC__MODE_REPLICATED &&
+           slot > service->spec->replicated->replicas && !volume_slot_exists(s, service, slot);
 }
 
 /* The first slot counts also at 0 replicas, so its data is still moved and copied. */

@@ -135,6 +135,8 @@ const Skep__Service *volume_claimant(const struct store *s, const Skep__Volume *
 bool volume_is_dormant(const struct store *s, const Skep__Volume *v);
 /* Tells whether a claim's service has no task, and is to have none, in the claim's slot. */
 bool volume_claim_is_idle(const struct store *s, const Skep__Service *service, uint64_t slot);
+/* Tells whether the slot has a task that no scaling has removed. */
+bool volume_slot_exists(const struct store *s, const Skep__Service *service, uint64_t slot);
 
 /* What the existing services that claim a volume ask for. */
 struct volume_settings {

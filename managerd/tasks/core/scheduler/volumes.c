@@ -321,24 +321,24 @@ static void avoid_held(struct planner *p, const struct want *w)
     }
 }
 
-/* Keeps a new replica of a single writer off the volumes of the others. */
+/* Keeps a new replica of a single writer off the others' volumes, even if it is already surplus. */
 static void avoid_writers(struct planner *p, const struct want *w)
 {
     const struct volume_name *named = claims_named(p->claims, w->use->name);
+    const bool is_only = volume_use_is_exclusive(w->service, w->use);
 
     if (!w->use->one_writer || w->own ||
-        w->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
-        volume_use_is_exclusive(w->service, w->use))
+        w->service->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
         return;
-    for (size_t i = 0; i < named->count && !p->plan.waits; i++) {
+    for (size_t i = 0; i < named->count; i++) {
         const Skep__Volume *v = &named->volumes[i]->v;
-        bool taken = false;
 
-        for (size_t k = 0; k < v->n_claims; k++)
-            taken |= v->claims[k]->slot != p->item->slot &&
-                     strcmp(v->claims[k]->service, w->service->spec->annotations->name) == 0;
-        if (taken && !narrow_by(p, is_other_node, v->holder->node_id))
-            wait_for(p, volume_words_one_writer(p->a, v));
+        for (size_t k = 0; k < v->n_claims && !p->plan.waits; k++)
+            if (v->claims[k]->slot != p->item->slot &&
+                strcmp(v->claims[k]->service, w->service->spec->annotations->name) == 0 &&
+                (!is_only || volume_slot_exists(p->r->s->store, w->service, v->claims[k]->slot)) &&
+                !narrow_by(p, is_other_node, v->holder->node_id))
+                wait_for(p, volume_words_one_writer(p->a, v));
     }
 }
 

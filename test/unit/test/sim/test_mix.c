@@ -409,6 +409,11 @@ TEST(a_volume_that_moved_right_after_a_failover_is_advised_its_best_copy)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10023797060760121), NULL).broken, "");
 }
 
+TEST(a_quick_scaling_leaves_no_second_claim)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10079162515980040), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -61,6 +61,20 @@ TEST_LOOP(a_rejected_task_is_not_bound_to_a_volume_that_never_existed, 0, 2)
     ck_assert_int_eq(volume_on_node(w->store, "data", "n1") != NULL, _i == 0);
 }
 
+/* The second task is created for a number of replicas that has changed again meanwhile. */
+TEST_LOOP(a_replica_that_is_already_surplus_claims_no_volume_of_another, 0, 8)
+{
+    teardown();
+    begin((uint64_t)_i, LEVEL_NEWEST);
+    create("db", "volume_policy=VOLUME_POLICY_WAIT" DATA "data");
+    w->flight_ticks_max = 3;
+    scale("db", 2);
+    run_ms(100);
+    scale("db", 1);
+    run_ms(3000);
+    ck_assert_uint_eq(volume_on_node(w->store, "data", "n0")->n_claims, 1);
+}
+
 /* ---- dependencies ---- */
 
 #define ONE_SHOT "task.restart.condition=RESTART_NONE task.restart.may_exit=true"
