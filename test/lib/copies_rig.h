@@ -300,7 +300,6 @@ static inline void run_container(void)
     answer_once(&a, LIST, "[" USER(RUNNER, "running") "]");
 }
 
-/* Stamps are kept only for files whose last change is some seconds old. */
 /* The key of this empty repository opens at once. That of `restic init` costs each command half a
  * second. */
 #define REPOSITORY_PASSWORD "open-sesame"
@@ -312,6 +311,7 @@ static inline void make_repository(void)
        (int)getpid(), start_fd);
 }
 
+/* Stamps are kept only for files whose last change is some seconds old. */
 static inline void let_files_age(void)
 {
     sh("sleep 3.1");
