@@ -141,6 +141,25 @@ TEST_LOOP(a_rollback_to_a_version_that_a_migration_has_broken_is_undone, 0, 2)
     has_image("web", migrates ? "slow-20:2" : "web:1");
 }
 
+TEST(an_early_served_request_does_not_keep_a_version_that_a_migration_has_broken)
+{
+    per_second = 5;
+    send("migrate", "exit-1:1", ONCE);
+    ends_as(RELEASE(PASSED), "");
+    send("migrate", "exit-1:2", ONCE);
+    send("web", "slow-20:2", WEB);
+    broken = "web:1";
+    visit(8);
+    send("worker", "crash-1:2", "");
+    await_rollback();
+    visit(13);
+    broken = "none";
+    visit(1);
+    broken = "web:1";
+    ends_as(RELEASE(FAILED), "worker");
+    has_image("web", "slow-20:2");
+}
+
 /* Two of three requests failed with the release. Twenty later ones cannot show a difference. */
 TEST(a_quiet_site_shows_with_time_that_its_rollback_is_worse)
 {
