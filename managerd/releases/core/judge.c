@@ -105,12 +105,10 @@ static void look_at_rollback(const struct release_look *l, struct findings *x)
     x->facts.requests = release_requests(l);
     const struct recent_count before = { l->release->requests_before, l->release->failed_before };
     const struct recent_count after = release_requests_after(l);
-    const struct recent_count latest =
-        release_latest_requests(l, l->watch->step_ms + RELEASE_RECONNECT_MS);
     /* Then the earlier failures were the former version's too, and nothing is worse than it. */
     const bool is_broken = l->watch->broke_former && l->release->n_failed_routes == 0 &&
                            l->release->state == RELEASE(TAKEN_BACK) && after.failed > 0 &&
-                           latest.failed == latest.requests;
+                           after.failed == after.requests;
 
     x->facts.worse =
         x->facts.requests == REQUESTS_FAILING && (is_broken || recent_is_worse(before, after));

@@ -230,21 +230,12 @@ struct recent_count release_latest_requests(const struct release_look *l, uint64
     return all;
 }
 
-/* All routes count for the same time, or a quiet one would weigh more than before the rollback. */
 struct recent_count release_requests_after(const struct release_look *l)
 {
     const uint64_t from_ms = MAX(l->watch->step_ms + RELEASE_RECONNECT_MS, l->watch->counted_ms);
-    struct recent_count all = { 0 };
 
-    if (l->env->now_ms < from_ms + RELEASE_CONFIRM_MS)
-        return all;
-    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
-        const struct recent_count own = recent_since(v->recent, from_ms);
-
-        all.requests += own.requests;
-        all.failed += own.failed;
-    }
-    return all;
+    return l->env->now_ms >= from_ms + RELEASE_CONFIRM_MS ? release_latest_requests(l, from_ms)
+                                                          : (struct recent_count){ 0 };
 }
 
 bool release_sum_up(const struct release_look *l)

@@ -391,11 +391,6 @@ TEST(the_stop_of_a_database_is_excused_without_a_history_of_tasks)
     ck_assert_str_eq(mix_run_releases(83001157, NULL).broken, "");
 }
 
-TEST(a_quiet_site_gets_its_release_back_if_the_former_version_is_broken)
-{
-    ck_assert_str_eq(mix_run_mirrors(UINT64_C(33882326190296), NULL).broken, "");
-}
-
 /* A host stays away in its turn, and one shuts down while another is drained. */
 TEST(the_rules_hold_while_hosts_are_patched)
 {

@@ -160,25 +160,6 @@ TEST(an_early_served_request_does_not_keep_a_version_that_a_migration_has_broken
     has_image("web", "slow-20:2");
 }
 
-/* Two of three requests failed with the release. Twenty later ones cannot show a difference. */
-TEST(a_quiet_site_shows_with_time_that_its_rollback_is_worse)
-{
-    send("web", "web:2", WEB);
-    visit(5);
-    for (int i = 0; i < 100 && release()->state == RELEASE(WATCHED); i++) {
-        noise_percent = i == 4 || i == 5 ? 0 : 100;
-        visit(1);
-    }
-    ck_assert_int_eq(release()->rollback, ROLLBACK(RETURNING));
-    ck_assert_uint_eq(release()->requests_before, 18);
-    ck_assert_uint_eq(release()->failed_before, 12);
-    noise_percent = 0;
-    broken = "web:1";
-    ends_as(RELEASE(PASSED), "");
-    ck_assert_int_eq(release()->rollback, ROLLBACK(UNDONE));
-    has_image("web", "web:2");
-}
-
 /* A second passes, in which b.test gets four requests. */
 static void visit_both(bool second_fails)
 {
