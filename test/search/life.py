@@ -213,11 +213,16 @@ class Life(Steps):
             self.log('\n'.join(['$ ctl status, and ctl why', status, *whys.values()]))
             self.fail('advice', judge.differing_advice(up, status, whys))
 
+    def condition(self):
+        """Returns what advice must change. A remedy may only lessen a problem, as a drain does for an unfit host."""
+        problems = {f'{problem["Code"]} {problem["Name"]} ({problem["Severity"]})' for problem in self.open_problems()}
+        return problems, self.are_served()
+
     def follow_advice(self):
         """Pastes the commands that one of the outputs advises, up to the first that changes something."""
         texts = [text for text in [result.text for result in self.diagnose()] + [self.scene.failed_command]
                  if judge.advice(text)]
-        before = self.problems(), self.are_served()
+        before = self.condition()
         text = random.Random(self.number).choice(texts or [''])
         self.log(f'The team reads:\n{text}')
         for words in judge.advice(text):
@@ -232,7 +237,7 @@ class Life(Steps):
                 result = self.ctl(*words)
                 self.fail('advice', refusal := judge.refused(result))
                 time.sleep(20)  # Any change of a service ends its problem for a moment.
-                if not refusal and not self.wait(20, lambda: (self.problems(), self.are_served()) != before):
+                if not refusal and not self.wait(20, lambda: self.condition() != before):
                     self.fail('advice', f'the advised "{result}" has changed nothing about {sorted(before[0])}')
                 return
 

@@ -70,6 +70,20 @@ TEST_LOOP(a_drain_of_an_unfit_host_is_advised_only_if_all_can_leave, 0, ARRAY_LE
     problems_deinit(&all);
 }
 
+TEST(the_drain_of_an_unfit_host_moves_its_data_and_leaves_a_warning)
+{
+    create("db", DATA "data");
+    change_node("n0", "fitness.verdict=NO_TASKS fitness.reason=oops fitness.fault=PATH");
+    ck_assert_int_eq(problem("node-unfit")->severity, SKEP__PROBLEM__SEVERITY__CRITICAL);
+    world_node_availability(w, "n0", DRAIN);
+    ck_assert_int_eq(problem("node-unfit")->severity, SKEP__PROBLEM__SEVERITY__CRITICAL);
+    run_ms(60000);
+    ck_assert_str_ne(volume("data")->holder->node_id, "n0");
+    ck_assert_int_eq(problem("node-unfit")->severity, SKEP__PROBLEM__SEVERITY__WARNING);
+    ck_assert_str_eq(problem("node-unfit")->explanation, "oops.");
+    ck_assert_str_eq(problem("node-unfit")->command, "");
+}
+
 /* In the second case the move has not failed yet. */
 TEST_LOOP(the_end_of_a_drain_ends_the_warning_about_its_move, 0, 2)
 {
