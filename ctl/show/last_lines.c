@@ -25,7 +25,7 @@ static int print_log(struct ctl *c, const char *id, enum task_output_source sour
     return rc;
 }
 
-void last_lines_print(struct ctl *c, const char *task_id)
+const char *last_lines_print(struct ctl *c, const char *task_id)
 {
     Skep__Service *service = NULL;
     Skep__Object *o = NULL;
@@ -53,6 +53,7 @@ void last_lines_print(struct ctl *c, const char *task_id)
     if (rc < 0)
         (void)fprintf(c->err, "Cannot read the log of task %.12s: %s\n", task_id,
                       err_message(&e, rc));
+    return service != NULL ? service->id : NULL;
 }
 
 void last_lines_advise(struct ctl *c, const struct strings *service_ids)

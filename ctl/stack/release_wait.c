@@ -250,7 +250,20 @@ static int fail(struct waiter *w, struct err *e)
                    terminal_line(&c->arena, r->reason));
 }
 
-static int await_verdict(const struct release_wait *o, struct err *e)
+/* After a rollback that has helped, only the services whose logs are shown are left to look into.
+ * The problem of the service in front merely outlasts its failed requests. */
+static void print_tasks(struct ctl *c, const Skep__Release *r, struct strings *suspects)
+{
+    for (size_t i = 0; i < r->n_task_ids; i++) {
+        const char *service_id = last_lines_print(c, r->task_ids[i]);
+
+        if (service_id != NULL && r->state == RELEASE(TAKEN_BACK) &&
+            r->rollback == ROLLBACK(HELPED))
+            strings_add(&c->arena, suspects, service_id);
+    }
+}
+
+static int await_verdict(const struct release_wait *o, struct strings *suspects, struct err *e)
 {
     struct ctl *c = o->deployment->plan.stack.ctl;
     struct waiter w = { .d = o->deployment,
@@ -286,8 +299,7 @@ static int await_verdict(const struct release_wait *o, struct err *e)
         return MIN(rc, 0);
     if (r->n_failed_routes > 0)
         print_requests(c, r);
-    for (size_t i = 0; i < r->n_task_ids; i++)
-        last_lines_print(c, r->task_ids[i]);
+    print_tasks(c, r, suspects);
     for (size_t i = 0; i < r->n_notes; i++)
         (void)fprintf(c->err, "%s\n", terminal_line(&c->arena, r->notes[i]));
     if (r->state >= RELEASE(TAKEN_BACK))
@@ -312,9 +324,10 @@ int release_wait(const struct release_wait *o, struct err *e)
 {
     struct ctl *c = o->deployment->plan.stack.ctl;
     struct strings ids = { 0 };
-    const int rc = await_verdict(o, e);
+    const int rc = await_verdict(o, &ids, e);
+    const bool has_suspects = ids.count > 0;
 
-    for (size_t i = 0; i < o->deployment->made_count; i++)
+    for (size_t i = 0; !has_suspects && i < o->deployment->made_count; i++)
         strings_add(&c->arena, &ids, o->deployment->made[i]->id);
     if (rc == -ERR_PRECONDITION)
         last_lines_advise(c, &ids);

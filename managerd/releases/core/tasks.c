@@ -343,15 +343,24 @@ static const Skep__Task *witness_of(const struct release_look *l, const struct r
     return best;
 }
 
+/* Only the logs of the highest rank are shown, because the others would bury the cause. */
+static int rank_of(const struct release_look *l, const struct release_member *m,
+                   const Skep__Task *t)
+{
+    if (task_failed(t))
+        return 2;
+    return l->release->n_failed_routes > 0 && service_gets_requests(m->service->spec, t);
+}
+
 void release_note_tasks(const struct release_look *l)
 {
     Skep__Release *r = l->release;
 
-    for (int any = 0; any < 2 && r->n_task_ids == 0; any++) {
+    for (int rank = 2; rank >= 0 && r->n_task_ids == 0; rank--) {
         EACH_MEMBER (m, l) {
             const Skep__Task *t = witness_of(l, m);
 
-            if (t != NULL && (any == 1 || task_failed(t)) && r->n_task_ids < TASKS_NOTED_MAX)
+            if (t != NULL && rank_of(l, m, t) == rank && r->n_task_ids < TASKS_NOTED_MAX)
                 LIST_ADD(l->arena, r->n_task_ids, r->task_ids, t->id);
         }
     }

@@ -36,6 +36,22 @@ TEST(failing_requests_take_back_the_whole_release_each_time)
     ends_as(RELEASE(PASSED), "0 of");
 }
 
+/* In the second case only the worker has changed. */
+TEST_LOOP(failed_requests_show_the_log_of_a_worker_only_if_no_server_has_changed, 0, 2)
+{
+    send("worker", "worker:2", "");
+    if (_i == 0) {
+        send("web", "bad:2", WEB);
+    } else {
+        visit(10);
+        broken = "web";
+    }
+    await_rollback();
+    ck_assert_uint_eq(release()->n_task_ids, 1);
+    ck_assert_str_eq(store_task(w->store, release()->task_ids[0])->service_id,
+                     world_service(w, _i == 0 ? "web" : "worker")->id);
+}
+
 TEST_LOOP(a_failed_task_takes_it_back_without_traffic, 0, 4)
 {
     per_second = 0;
