@@ -70,6 +70,9 @@ const char *timeline_text(struct arena *a, const Skep__TimelineEntry *e)
 
     if (strcmp(p.kind, "project") == 0 && e->n_services == 1)
         text = arena_printf(a, "%s: %s", text, problem_safe(a, e->services[0]));
+    /* This problem begins and ends later than the failures, which have an entry of their own. */
+    if (p.ended_at != 0 && e->lasted > 0 && strcmp(p.code, "requests-failing") == 0)
+        text = arena_printf(a, "%s; the problem was open", text);
     if (p.ended_at != 0 && e->lasted > 0)
         text =
             arena_printf(a, "%s for %s%s", text, span(a, e->lasted), e->count > 1 ? " in all" : "");

@@ -157,6 +157,16 @@ TEST(two_lost_hosts_and_a_suspect_stay_visible)
     HAS(text, "Z db\n");
 }
 
+TEST(the_time_of_a_problem_is_not_given_as_that_of_its_failed_requests)
+{
+    add(100, 22, "requests-failed service web x",
+        "type=FAILED_REQUESTS counts[0].failed=76 counts[0].requests=91");
+    add(107, 30, "requests-failing service web fails most requests to a.test", "");
+    HAS(timeline_text(&arena, list.entries[1]),
+        "service web failed most requests to a.test; the problem was open for 30s");
+    HAS(tell(), "service web failed 76 of 91 requests for 22s");
+}
+
 TEST(the_command_covers_a_second_bad_release)
 {
     add(100, 0, "deployed service web x", "type=RELEASE what.severity=NOTICE");
