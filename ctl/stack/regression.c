@@ -54,23 +54,14 @@ int regression_check_checkout(const struct deployment *d, const char *folder, st
     return consent_ask_or_warn(c, &risk, 1, e);
 }
 
-/* Returns the last revision that gave the service this image, if it has failed there; else 0. */
-static uint64_t failed_in(struct ctl *c, const Skep__History *h, const char *id, const char *image)
+static const char *fetch_image(const void *deployment, const Skep__HistoryMember *m)
 {
-    for (size_t i = h->n_entries; i-- > 0;) {
-        for (size_t k = 0; k < h->entries[i]->n_members; k++) {
-            const Skep__HistoryMember *m = h->entries[i]->members[k];
-            const Skep__ServiceSpec *spec = NULL;
-            bool failed = m->outcome == SKEP__OUTCOME__OUTCOME_ROLLED_BACK ||
-                          m->outcome == SKEP__OUTCOME__OUTCOME_PAUSED;
+    const struct deployment *d = deployment;
+    const Skep__ServiceSpec *spec = NULL;
 
-            if (m->changed && strcmp(m->service_id, id) == 0 &&
-                history_spec(ctl_context(c), m, &spec, NULL) == 0 &&
-                strcmp(spec->task->container->image, image) == 0)
-                return failed ? h->entries[i]->number : 0;
-        }
-    }
-    return 0;
+    return history_spec(ctl_context(d->plan.stack.ctl), m, &spec, NULL) == 0
+               ? spec->task->container->image
+               : "";
 }
 
 int regression_check_images(const struct deployment *d, struct err *e)
@@ -88,7 +79,7 @@ int regression_check_images(const struct deployment *d, struct err *e)
         if (s == NULL || image_name_hex(image) == NULL ||
             strcmp(s->spec->task->container->image, image) == 0)
             continue;
-        uint64_t number = failed_in(c, h, s->id, image);
+        uint64_t number = revision_of_failed_image(h, s->id, image, fetch_image, d);
         bool reused = d->builds && !flags_bool(c->flags, "build") && image_name_is_cluster(image);
         const char *advice = reused ? "; if you have changed its source, run 'up --build'" : "";
 

@@ -1,9 +1,12 @@
 #include "managerd/images/core/outdated.h"
 
+#include <inttypes.h>
+
 #include "common/message.h"
 #include "common/model/compose_rules.h"
 #include "common/model/image_name.h"
 #include "common/model/registry_name.h"
+#include "common/model/revision_failure.h"
 #include "common/shell_quote.h"
 #include "common/text.h"
 #include "common/text_match.h"
@@ -13,6 +16,7 @@
 #include "managerd/model/registry_logins.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
+#include "managerd/store/revisions.h"
 
 #define WEEK_NS (TEXT_NS_PER_S * 7 * 24 * 3600)
 #define RETRY_NS (TEXT_NS_PER_S * 6 * 3600)
@@ -111,6 +115,13 @@ static Skep__ImageStatus__State judge(const struct store *s, const Skep__Service
     return state;
 }
 
+static const char *stored_image(const void *store, const Skep__HistoryMember *m)
+{
+    const Skep__Revision *r = store_revision(store, m->service_id, m->spec_version);
+
+    return image_of_spec(r != NULL ? r->spec : NULL);
+}
+
 /* A stack's file is not known, and its next deployment keeps what a service's update brings. */
 static void advise(const struct control_env *env, const Skep__Service *service, const char *version,
                    Skep__ImageStatus *row)
@@ -118,9 +129,13 @@ static void advise(const struct control_env *env, const Skep__Service *service, 
     struct arena *a = env->arena;
     const Skep__ServiceSpec *spec = service->spec;
     const char *image = arena_printf(a, "%.*s", (int)strcspn(row->image, "@"), row->image);
+    const char *newest = arena_printf(a, "%s@%s", image, row->newest);
+    const uint64_t failed =
+        revision_of_failed_image(revisions_of_service(env->core->store, service->id), service->id,
+                                 newest, stored_image, env->core->store);
 
     if (image_current(env->core->store, image) != NULL) /* the tag alone means the pushed image */
-        image = arena_printf(a, "%s@%s", image, row->newest);
+        image = newest;
     row->command = compose_rules_apply(spec)
                        ? arena_printf(a, "ctl compose -p %s up -d --no-deps --pull always %s",
                                       shell_quote(a, compose_label(spec, PROJECT_LABEL)),
@@ -131,6 +146,11 @@ static void advise(const struct control_env *env, const Skep__Service *service, 
          fitness_writes_folder(env->core->store, service->id, spec)))
         row->note = (char *)"The tag may have moved to another major version, which may not read "
                             "the service's data. Check that, and back up first.";
+    if (failed != 0)
+        row->note = arena_printf(a,
+                                 "The tag has the image of the service's revision %" PRIu64
+                                 ", which was rolled back or paused.%s%s",
+                                 failed, row->note[0] != '\0' ? " " : "", row->note);
 }
 
 Skep__ImageStatus *outdated_status(const struct control_env *env, const Skep__Service *service,

@@ -7,6 +7,7 @@
 #include "managerd/images/core/outdated.h"
 #include "managerd/store/levels.h"
 #include "test/lib/fixture.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 #define HEX(c) c c c c c c c c c c c c c c c c
@@ -115,6 +116,41 @@ TEST(digest_that_the_answer_lacks_is_asked_about)
     ck_assert_int_eq(outdated_status(&env, add(draft("app:1@" NEW)), 1)->state,
                      IMAGE_STATE(UNKNOWN));
     ck_assert(outdated_next(&env, 1, &q) && q.digest_count == 2);
+}
+
+static void deploy(const char *id, const char *image, Skep__UpdateStatus__State state)
+{
+    Skep__Service *s = fixture_edit(&f, SKEP__KIND__KIND_SERVICE, id);
+
+    s->spec->task->container->image = fixture_str(&f, image);
+    s->update_status = MESSAGE_NEW(&f.arena, update_status);
+    s->update_status->state = state;
+    ck_assert_msg(fixture_update(&f, s) == 0, "%s", f.e.message);
+}
+
+/* In the second case the tag has moved on since the rollback. */
+TEST_LOOP(image_that_was_rolled_back_gets_a_warning, 0, 2)
+{
+    const char *id = arena_strdup(&f.arena, add(draft("app:1@" OLD))->id);
+    Skep__Node *node = fixture_node(&f, "nodenodenodenodenodenoden", "n1");
+
+    spec_set_all(&node->base, &f.arena, "description.platform.architecture=amd64");
+    ck_assert_int_eq(fixture_add(&f, node), 0);
+    deploy(id, _i == 0 ? "app:1@" NEW : "app:1@sha256:" HEX("0c0c"),
+           SKEP__UPDATE_STATUS__STATE__UPDATING);
+    deploy(id, "app:1@" OLD, SKEP__UPDATE_STATUS__STATE__ROLLBACK_STARTED);
+    ck_assert(outdated_next(&env, 1, &q));
+    spec_set_all(&q.check->base, &f.arena,
+                 "digest=" NEW " architectures[0]=amd64 changes[0].digest=" OLD
+                 " changes[0].architectures[0]=amd64");
+    ck_assert(outdated_store(&env, q.check, f.tx));
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    const Skep__ImageStatus *row = outdated_status(&env, store_service(f.s, id), 0);
+
+    ck_assert_int_eq(row->state, IMAGE_STATE(OUTDATED));
+    ck_assert_str_eq(row->note, _i == 0 ? "The tag has the image of the service's revision 2, "
+                                          "which was rolled back or paused."
+                                        : "");
 }
 
 TEST(pinned_and_unresolved_images_cost_no_request)
