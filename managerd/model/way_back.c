@@ -84,6 +84,17 @@ const char *way_back_data_path(const Skep__ServiceSpec *spec)
     return NULL;
 }
 
+const char *way_back_task_path(const Skep__ServiceSpec *spec, const Skep__Task *t)
+{
+    const char *path = way_back_data_path(spec);
+
+    if (path != NULL || is_cache(spec, SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET))
+        return path;
+    path = shared_files_lacking(spec, t->volumes, t->n_volumes);
+    return path != NULL ? path
+                        : shared_files_lacking(spec, t->status->volumes, t->status->n_volumes);
+}
+
 /* A task that is about to start may do so before it hears of a rollback. */
 bool way_back_may_have_started(const Skep__Task *t)
 {
@@ -143,14 +154,10 @@ const char *way_back_written_path(const struct store *s, const Skep__Service *se
         if (t->spec_version <= since || r == NULL || !way_back_may_have_started(t) ||
             way_back_same_version(former, r->spec))
             continue;
-        if (way_back_data_path(r->spec) != NULL)
-            return way_back_data_path(r->spec);
-        const char *anonymous = shared_files_lacking(r->spec, t->volumes, t->n_volumes);
+        const char *path = way_back_task_path(r->spec, t);
 
-        if (anonymous == NULL)
-            anonymous = shared_files_lacking(r->spec, t->status->volumes, t->status->n_volumes);
-        if (anonymous != NULL && !is_cache(r->spec, SKEP__VOLUME_POLICY__VOLUME_POLICY_UNSET))
-            return anonymous;
+        if (path != NULL)
+            return path;
     }
     const Skep__Revision *last = completed_without_tasks(s, service);
 

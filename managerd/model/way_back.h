@@ -13,8 +13,10 @@ bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec);
 bool way_back_runs_once(const struct store *s, const Skep__Service *service, uint64_t since);
 /* Returns the path of a writable volume or folder that is no cache, and has no shared files. */
 const char *way_back_data_path(const Skep__ServiceSpec *spec);
-/* Returns such a path, or an anonymous volume's, if a version other than `former` may have started
- * on it, and otherwise NULL. former is NULL for a new service. */
+/* Returns such a path, or an anonymous volume's, of a task with this spec. */
+const char *way_back_task_path(const Skep__ServiceSpec *spec, const Skep__Task *t);
+/* Returns a task's path if a version other than `former` may have started on it, and otherwise
+ * NULL. former is NULL for a new service. */
 const char *way_back_written_path(const struct store *s, const Skep__Service *service,
                                   const Skep__ServiceSpec *former, uint64_t since);
 /* Tells whether the task counts as one that has started on its data. */

@@ -409,6 +409,11 @@ TEST(a_quick_scaling_leaves_no_second_claim)
     ck_assert_str_eq(mix_run(UINT64_C(10079162515980040), NULL).broken, "");
 }
 
+TEST(a_rollback_withdraws_the_waiting_task_of_its_second_slot)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10066992158080161), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -29,7 +29,8 @@ struct progress slot_progress(struct pass *p, const struct rollout *r, const str
 /* ---- update.c ---- */
 
 /* Counts the failures of a running update, before anything is restarted: pauses it, or rolls back
- * and returns true. The spec is another one then, and the rest is for the next pass. */
+ * and returns true. The spec is another one then, and the rest is for the next pass. So it is after
+ * a rollback has withdrawn tasks. */
 bool update_judge(struct pass *p, struct slot **slots, size_t n);
 /* Runs the rolling update or rollback over the slots that stay. Call it before restarts: the update
  * replaces a task that is outdated and dead, if its parallelism allows. */

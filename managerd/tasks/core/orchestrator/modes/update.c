@@ -404,8 +404,22 @@ static enum reaction react(struct pass *p, const struct update *u, const Skep__T
     return REACT_PAUSE;
 }
 
+/* A frozen pass has no update status, so this asks the store. */
+static bool withdraw_abandoned(struct pass *p, struct slot **slots, size_t n)
+{
+    bool any = false;
+
+    if (!service_in_rollback(store_service(p->env->store, p->service_id)))
+        return false;
+    for (size_t i = 0; i < n && pass_room(p); i++)
+        any |= revision_withdraw_abandoned(p, slots[i]);
+    return any;
+}
+
 bool update_judge(struct pass *p, struct slot **slots, size_t n)
 {
+    if (withdraw_abandoned(p, slots, n))
+        return true;
     if (!service_is_updating(p->service) || !pass_room(p))
         return false;
     const struct update *u = survey(p, slots, n);

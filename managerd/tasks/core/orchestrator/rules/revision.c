@@ -107,3 +107,38 @@ void revision_withdraw_trial(struct pass *p, struct slot *s)
         }
     }
 }
+
+static bool has_begun(const Skep__Task *t)
+{
+    return t->running_at != 0 || task_started(t) ||
+           (task_ended_itself(t) && way_back_may_have_started(t));
+}
+
+/* Tells whether the slot would only get t's version again, as it can in a paused rollback. */
+static bool keeps_version(struct pass *p, const struct slot *s, const Skep__Task *t)
+{
+    if (rollback_takes_slot(p))
+        return false;
+    for (size_t i = 0; i < s->task_count; i++) {
+        if (has_begun(s->tasks[i]) &&
+            way_back_same_version(service_spec_of(p, s->tasks[i]), service_spec_of(p, t)))
+            return true;
+    }
+    return t->spec_version == revision_for_empty(p, s);
+}
+
+bool revision_withdraw_abandoned(struct pass *p, const struct slot *s)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < s->task_count; i++) {
+        const Skep__Task *t = s->tasks[i];
+
+        if (task_is_wanted(t) && !has_begun(t) && !service_task_same_body(p, t) &&
+            way_back_task_path(service_spec_of(p, t), t) != NULL && !keeps_version(p, s, t)) {
+            pass_desire(p, t, SKEP__TASK_STATE__TASK_SHUTDOWN);
+            any = true;
+        }
+    }
+    return any;
+}

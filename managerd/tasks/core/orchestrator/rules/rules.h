@@ -121,6 +121,10 @@ uint64_t revision_last_proven(const struct pass *p);
 /* A failed update leaves its new task trying beside the old one. Stops that task when the old one
  * needs a successor, because it would inherit the slot otherwise. */
 void revision_withdraw_trial(struct pass *p, struct slot *s);
+/* Stops the tasks that have yet to start on their data with a version that a rollback leaves. They
+ * cannot wait for their slot's turn, because the former version may not understand their writes.
+ * Returns true if there was one. */
+bool revision_withdraw_abandoned(struct pass *p, const struct slot *s);
 
 /* ---- handover.c ---- */
 
