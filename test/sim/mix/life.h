@@ -64,6 +64,7 @@ struct member {
     /* releases.c; 0: none */
     unsigned written_by;  /* the newest release that has started on its volume */
     unsigned returned_to; /* the release that the leader has chosen since the last command */
+    bool ended_take_back; /* its spec has replaced that of a take-back */
 };
 
 struct half_host {

@@ -65,6 +65,8 @@ static void on_service(struct life *l, const Skep__Service *from, const Skep__Se
         m->written_by = 0;
     if (l->intent != BY_LEADER)
         m->returned_to = 0;
+    if (to->meta->spec_version != from->meta->spec_version)
+        m->ended_take_back = update_reason(from->update_status) == REASON(RELEASE_FAILED);
     /* Like a command, a verdict can overtake what the orchestrator has decided before. */
     if (update_reason(to->update_status) == REASON(RELEASE_FAILED) &&
         update_reason(from->update_status) != REASON(RELEASE_FAILED))

@@ -121,7 +121,7 @@ static bool was_just_condemned(const struct life *l, const struct member *m, con
     const Skep__History *h = revisions_of_service(l->world.store, t->service_id);
     struct store_iter it;
 
-    if (l->releases.judge == NULL || !life_may_predate(l, m->commanded_ms) || h->n_entries < 2)
+    if (!m->ended_take_back || !life_may_predate(l, m->commanded_ms) || h->n_entries < 2)
         return false;
     const Skep__HistoryEntry *back = h->entries[h->n_entries - 2];
 
