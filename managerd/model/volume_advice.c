@@ -14,6 +14,61 @@
 
 #define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
 
+bool volume_mirror_host_is_back(const struct store *s, const Skep__Mirror *m,
+                                const Skep__Node *node)
+{
+    for (size_t i = 0, n = m->n_sides; i < n + m->n_former_sides; i++) {
+        const Skep__MirrorSide *side = i < n ? m->sides[i] : m->former_sides[i - n];
+        Skep__VolumeHost host = SKEP__VOLUME_HOST__INIT;
+
+        host.node_id = side->node_id;
+        host.hostname = side->hostname;
+        host.host_id = side->host_id;
+        if (volume_host_is_back(s, &host, node, true))
+            return mirrors_is_lost(s, m);
+    }
+    return false;
+}
+
+static bool was_heard(const Skep__Mirror *m, const Skep__Node *node)
+{
+    const Skep__Annotations *an = m->spec->annotations;
+
+    for (size_t i = 0; i < an->n_labels; i++) {
+        if (strcmp(an->labels[i]->key, MIRRORS_HEARD) == 0)
+            return strstr(an->labels[i]->value, node->id) != NULL;
+    }
+    return false;
+}
+
+/* The node's first list puts it in the host's place. It has its name before its engine's id. */
+static bool has_yet_to_list(const struct store *s, const Skep__VolumeHost *host,
+                            const Skep__Node *node)
+{
+    return volume_host_is_back(s, host, node,
+                               host->host_id[0] != '\0' && volume_host_of(node).host_id[0] == '\0');
+}
+
+const Skep__Node *volume_awaited_node(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__Mirror *m = mirrors_get(s, v->mirror_id);
+    const Skep__Node *holder = store_node(s, v->holder->node_id);
+
+    if (v->mirror_id[0] == '\0' && !node_is_down(holder) && volume_is_in_doubt(v, holder))
+        return holder;
+    EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+        bool awaited = m != NULL ? volume_mirror_host_is_back(s, m, node) && !was_heard(m, node)
+                                 : v->mirror_id[0] == '\0' && has_yet_to_list(s, v->holder, node);
+
+        for (size_t i = 0; i < v->n_copies; i++)
+            awaited |=
+                v->copies[i]->mirror_id[0] == '\0' && has_yet_to_list(s, v->copies[i]->host, node);
+        if (awaited)
+            return node;
+    }
+    return NULL;
+}
+
 struct ways {
     struct arena *arena;
     const struct store *store;
@@ -166,6 +221,7 @@ static char *list_ways(struct ways *w, size_t length_max)
 {
     const Skep__Volume *twin = volume_twin(w->store, w->volume);
     const Skep__Mirror *m = mirrors_get(w->store, w->volume->mirror_id);
+    const Skep__Node *awaited = volume_awaited_node(w->store, w->volume);
 
     /* Anything else would give up writes that one of the mirror's hosts has. */
     if (m != NULL && mirrors_keep_volume(w->store, w->volume))
@@ -173,6 +229,10 @@ static char *list_ways(struct ways *w, size_t length_max)
             w->arena,
             "run 'ctl volume failover %.64s' if mirror %.40s does not fail over by itself",
             volume_name(w->volume), object_name(&m->base));
+    if (awaited != NULL)
+        return arena_printf(
+            w->arena, "wait until %s has reported its disk, or remove node %s if it never does",
+            volume_host_of(awaited).hostname, awaited->id);
     if (twin != NULL)
         return arena_printf(w->arena,
                             "remove the node with 'ctl node rm' to use the same volume on %s",

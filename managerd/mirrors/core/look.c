@@ -2,6 +2,7 @@
 #include "common/text.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/lag.h"
+#include "managerd/model/volume_advice.h"
 #include "managerd/store/levels.h"
 
 enum {
@@ -110,6 +111,29 @@ static void follow_host(struct look *l, Skep__MirrorSide *side)
     }
 }
 
+/* A node that has none of the disks leaves no other trace in the store. One that cannot hold a
+ * mirror sends no report. */
+static void note_heard(struct look *l)
+{
+    const struct store *s = l->env->store;
+    char *ids = (char *)"";
+
+    if (mirrors_is_lost(s, l->m)) {
+        EACH_OBJECT (Skep__Node, node, s, SKEP__KIND__KIND_NODE) {
+            const Skep__MirrorSupport *support =
+                node->description != NULL ? node->description->mirrors : NULL;
+
+            if (volume_mirror_host_is_back(s, l->m, node) &&
+                (look_report(l, node->id) != NULL || (support != NULL && support->lack[0] != '\0')))
+                ids = arena_printf(l->arena, "%s%s,", ids, node->id);
+        }
+    }
+    Skep__KeyValue *label = mirrors_set_label(l->arena, l->m, MIRRORS_HEARD, ids[0] != '\0');
+
+    if (label != NULL)
+        label->value = ids;
+}
+
 void look_take_reports(struct look *l)
 {
     for (size_t i = 0; i < l->m->n_former_sides; i++) {
@@ -143,6 +167,7 @@ void look_take_reports(struct look *l)
         side->whole = status->disk == MIRROR_DISK(WHOLE);
         side->created |= side->whole || status->disk == MIRROR_DISK(PARTIAL);
     }
+    note_heard(l);
 }
 
 bool keeper_hears_hang(struct keeper *k, const Skep__Mirror *m, const Skep__MirrorSide *side)

@@ -278,6 +278,9 @@ static int check_recent(struct run *r, const struct plan *p, struct err *e)
         const Skep__VolumeCopy *copy = volume_standby(v);
         int64_t age_ns = copy != NULL ? lost_at - copy->taken_at : INT64_MAX;
 
+        if (!node_is_down(volume_awaited_node(r->env->store, v)))
+            return volume_advise(r->env->store, v,
+                                 err_set(e, ERR_PRECONDITION, "a host has joined again; "), e);
         if (age_ns > RECENT_S * TEXT_NS_PER_S &&
             age_ns / RECENT_INTERVALS > volume_settings_of(r->env->store, v).standby_ns &&
             !volume_may_stay_behind(r->env->store, v))

@@ -8,6 +8,7 @@
 #include "managerd/mirrors/core/keeper.h"
 #include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/volume_advice.h"
 #include "managerd/model/volume_use.h"
 
 #define CREATION_NS (2 * MINUTE_NS)
@@ -108,7 +109,9 @@ static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char
     const Skep__MirrorSide *first = mirror_active_side(m);
     bool sure = !MIRROR_IS(m, IN_DOUBT);
     bool parted = sure && other != NULL && first->went_back != NULL && has_parted(s, m, other);
-    const char *way = way_back(s, m, awaited);
+    bool is_unknown = sure && mirrors_is_lost(s->store, m) && v != NULL &&
+                      volume_awaited_node(s->store, v) != NULL;
+    const char *way = is_unknown ? "Its latest writes may still exist" : way_back(s, m, awaited);
 
     if (parted)
         way = arena_printf(s->arena,
@@ -119,7 +122,8 @@ static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char
         scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause, way);
 
     if (v == NULL || !m->formatted || first == NULL ||
-        (sure && !parted && mirrors_is_lost(s->store, m) && offer_newest_copy(s, p, v, m)))
+        (sure && !parted && !is_unknown && mirrors_is_lost(s->store, m) &&
+         offer_newest_copy(s, p, v, m)))
         return;
     /* A host that is up with its copy has to be repaired or switched off first. */
     const Skep__MirrorSide *held =

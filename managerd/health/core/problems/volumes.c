@@ -94,7 +94,17 @@ void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v)
     Skep__VolumeReleaseRequest release = SKEP__VOLUME_RELEASE_REQUEST__INIT;
     const Skep__VolumeCopy *c = volume_best_copy(s->store, v);
     const Skep__Service *user = NULL;
+    const Skep__Node *awaited = volume_awaited_node(s->store, v);
 
+    if (awaited != NULL) {
+        const char *host = volume_host_of(awaited).hostname;
+
+        scan_explain(s, p, "Host %s has come back, but has not reported its disk yet", host);
+        scan_refer(s, p, AGENT_COMMAND, host);
+        scan_detail(s, p, "If it never does, remove node %s to go on without it",
+                    scan_node_word(s, &awaited->base));
+        return;
+    }
     scan_detail(s, p, "If it does not come back, %s",
                 volume_advice(s->arena, s->store, v, s->now_ns));
     char *detail = p->detail; /* it has the command already, with its condition */

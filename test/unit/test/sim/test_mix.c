@@ -404,6 +404,11 @@ TEST(a_volume_that_moved_right_after_a_failover_is_advised_its_best_copy)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10023797060760121), NULL).broken, "");
 }
 
+TEST(no_failover_is_advised_before_a_host_that_has_joined_again_reports)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10039338225100158), NULL).broken, "");
+}
+
 TEST(a_quick_scaling_leaves_no_second_claim)
 {
     ck_assert_str_eq(mix_run(UINT64_C(10079162515980040), NULL).broken, "");

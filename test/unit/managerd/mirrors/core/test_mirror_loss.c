@@ -3,6 +3,7 @@
 #include "common/model/reason.h"
 #include "managerd/mirrors/core/requests.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/volume_advice.h"
 #include "test/lib/status_text.h"
 #include "test/unit/managerd/mirrors/core/mirrored_cluster.h"
 
@@ -329,6 +330,50 @@ TEST(a_stale_copy_is_offered_only_when_no_host_is_left_to_wait_for)
     ck_assert_ptr_nonnull(p->remedy);
     contains(p->explanation, "gives up the later writes for good, in all volumes of the mirror");
     ck_assert_int_eq(fail_over("n1"), 0);
+}
+
+static void expect_awaited(bool awaited)
+{
+    const Skep__Problem *p = status_problem(&arena, w->store, w->wall_ns, "mirror-unavailable");
+
+    contains(p->explanation, awaited ? "Host n0 has come back" : "No host with all its writes");
+    ck_assert_int_eq(p->remedy == NULL, awaited);
+    contains(volume_advice(&arena, w->store, data(), 0),
+             awaited ? "wait until n0 has reported" : "ctl volume failover");
+}
+
+enum { HAS_DISK, HAS_NO_DISK, NEVER_REPORTS, LACKS_DRBD, REJOIN_COUNT };
+
+TEST_LOOP(no_loss_is_advised_before_a_host_that_has_joined_again_reports, 0, REJOIN_COUNT)
+{
+    leave_stale_copy();
+    world_node_remove(w, "n0");
+    if (_i == HAS_NO_DISK)
+        drbd_wipe(d, 0);
+    drbd_set_agent(d, 0, false);
+    join_again(0);
+    expect_awaited(true);
+    Skep__Node *node = copy_of(&store_node(w->store, "again")->base);
+
+    if (_i == NEVER_REPORTS) {
+        world_node_remove(w, "again");
+    } else if (_i == LACKS_DRBD) {
+        spec_set_all(&node->base, &arena, "description.mirrors.lack=none");
+        put(&node->base);
+    } else {
+        drbd_set_agent(d, 0, true);
+    }
+    run_ms(20000);
+    if (_i == HAS_DISK)
+        expect_serving("again");
+    else
+        expect_awaited(false);
+    if (_i != HAS_NO_DISK)
+        return;
+    drbd_set_agent(d, 0, false); /* its disk may be mounted before it reports to the next leader */
+    change_leader();
+    run_ms(1000);
+    expect_awaited(true);
 }
 
 TEST(a_command_quotes_a_host_name_for_the_shell)

@@ -144,6 +144,74 @@ TEST_LOOP(a_failover_is_advised_only_if_it_would_be_accepted, 0, 2)
     ck_assert_int_eq(disks_failover(d, "data@n0") == 0, _i == 0);
 }
 
+/* Adds a node for the host of n0. It never lists its volumes. */
+static void join_silently(bool has_engine)
+{
+    const char *host_id = has_engine ? arena_strdup(&texts, volume("data")->holder->host_id) : "";
+
+    world_node_add(w, "again");
+    change_node("again",
+                arena_printf(&texts, "description.hostname=n0 description.host_id=%s", host_id));
+}
+
+TEST_LOOP(no_failover_is_advised_before_a_host_that_has_joined_again_lists_its_volumes, 0, 2)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    lose("n0");
+    world_node_remove(w, "n0");
+    join_silently(_i == 0);
+    ck_assert_ptr_null(problem("volume-unavailable")->remedy);
+    contains(problem("volume-unavailable")->explanation, "Host n0 has come back");
+    world_node_remove(w, "again");
+    ck_assert_str_eq(problem("volume-unavailable")->command, "ctl volume failover data@n0");
+}
+
+TEST(the_policy_failover_waits_for_a_host_that_has_joined_again)
+{
+    create("db", "volume_policy=VOLUME_POLICY_FAILOVER volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    lose("n0");
+    join_silently(true);
+    run_ms(300 * 1000);
+    ck_assert_str_eq(volume("data")->holder->node_id, "n0");
+    contains(volume("data")->standby_error, "wait until n0 has reported");
+    world_node_connect(w, "again", false);
+    run_ms(60 * 1000);
+    ck_assert_str_ne(volume("data")->holder->node_id, "n0");
+}
+
+TEST(no_release_is_advised_before_the_host_of_a_copy_lists_its_volumes)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    const Skep__VolumeHost *host = volume_standby(volume("data"))->host;
+    const char *id = arena_strdup(&texts, host->node_id);
+    const char *same = arena_printf(&texts, "description.hostname=%s description.host_id=%s",
+                                    host->hostname, host->host_id);
+
+    lose("n0");
+    world_node_remove(w, id);
+    contains(problem("volume-unavailable")->detail, "ctl volume release");
+    world_node_add(w, "again");
+    change_node("again", same);
+    ck_assert_ptr_null(strstr(problem("volume-unavailable")->detail, "ctl volume release"));
+    contains(problem("volume-unavailable")->detail, "remove node");
+}
+
+TEST(no_failover_is_advised_before_another_engine_lists_its_volumes)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    accident_unmount(d, "n0");
+    world_node_connect(w, "n0", true);
+    run_ms(60 * 1000);
+    ck_assert_ptr_nonnull(problem("volume-missing")->remedy);
+    change_node("n0", "description.host_id=remounted");
+    ck_assert_ptr_null(problem("volume-missing")->remedy);
+    contains(problem("volume-missing")->explanation, "has not reported its disk");
+}
+
 TEST(the_command_for_a_missing_volume_without_a_service_ends_its_problem)
 {
     Skep__VolumeReleaseRequest request = SKEP__VOLUME_RELEASE_REQUEST__INIT;

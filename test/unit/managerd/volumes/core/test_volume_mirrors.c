@@ -274,6 +274,7 @@ static void join_again(const char *old, const char *id)
     for (struct folder *f = folders; f < folders + FOLDERS_MAX; f++)
         f->disk = same(f->disk, old) ? id : f->disk;
     send_list(id, NULL);
+    (void)keeper_report(keeper, id, &(Skep__MirrorReport)SKEP__MIRROR_REPORT__INIT);
 }
 
 TEST(the_status_offers_a_copy_on_a_rejoined_host_of_a_lost_mirror)

@@ -344,7 +344,8 @@ TEST_LOOP(a_problem_says_where_and_what_to_do, 0, ARRAY_LEN(wordings))
 TEST(a_lost_mirror_with_a_former_side_advises_a_failover)
 {
     build(&(struct row){
-        .mirror = LOST " former_sides[0].created=true former_sides[0].node_id=n3 "
+        .mirror = LOST " sides[0].hostname=gone former_sides[0].created=true "
+                       "former_sides[0].node_id=n3 "
                        "former_sides[0].hostname=m3 former_sides[0].whole=true",
         .volume = arena_printf(&f.arena, "mirror_id=d id=%s", volume_new_id("data", &f.prng).s) });
     Skep__Node *node = (Skep__Node *)message_clone_arena(&f.arena, &store_node(f.s, "n3")->base);
