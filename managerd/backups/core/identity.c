@@ -203,9 +203,11 @@ static bool has_lost_writer(const Skep__BackupSnapshot *before, const Skep__Back
 }
 
 /* While another cluster owned the repository, it may have let this one's later backups expire. What
- * is left can then be the last snapshot of former data. */
+ * is left can then be the last snapshot of former data, unless the job names it as the latest. */
 static bool may_be_former(const struct identifier *d, const Skep__BackupSnapshot *last)
 {
+    if (text_list_has(d->job->paths, d->job->n_paths, last->id))
+        return false;
     for (const struct catalog_backup *b = d->c->backups;
          b < d->c->backups + d->c->backup_count && b->m.sequence > last->sequence; b++) {
         for (size_t i = 0; b->foreign && i < b->m.n_snapshots; i++) {

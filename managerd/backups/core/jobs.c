@@ -5,6 +5,7 @@
 #include "common/hash.h"
 #include "common/message.h"
 #include "common/model/node.h"
+#include "common/text.h"
 #include "common/text_list.h"
 #include "common/utf8.h"
 #include "managerd/backups/core/internal.h"
@@ -312,8 +313,16 @@ static void fill_for_leader(struct arena *a, const struct store *s, const Skep__
 
     job->access = repository->access;
     job->keep = repository->keep[0] != '\0' ? repository->keep : (char *)BACKUP_KEEP_DEFAULT;
-    for (size_t i = 0; i < repository->n_records; i++)
-        LIST_ADD(a, job->n_paths, job->paths, repository->records[i]->item->path);
+    for (size_t i = 0; i < repository->n_records; i++) {
+        const Skep__BackupRecord *record = repository->records[i];
+
+        LIST_ADD(a, job->n_paths, job->paths, record->item->path);
+        /* The identities need each item's latest snapshot. A record from before a restore of the
+         * managers, whose time the generation is, may name an earlier one. */
+        if (job->step->action == ACTION(COMPLETE) &&
+            record->succeeded_at / TEXT_NS_PER_S > (int64_t)store_cluster(s)->generation)
+            LIST_ADD(a, job->n_paths, job->paths, record->snapshot_id);
+    }
     /* A backup stays while a revision records it, and a history has only so many revisions. */
     EACH_OBJECT (Skep__History, h, s, SKEP__KIND__KIND_HISTORY) {
         for (size_t i = 0; job->step->action == ACTION(PRUNE) && i < h->n_entries; i++) {

@@ -409,6 +409,11 @@ TEST(no_failover_is_advised_before_a_host_that_has_joined_again_reports)
     ck_assert_str_eq(mix_run(UINT64_C(10039338225100158), NULL).broken, "");
 }
 
+TEST(a_backup_from_before_a_take_over_brings_the_former_data_back)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10025102995380059), NULL).broken, "");
+}
+
 TEST(a_quick_scaling_leaves_no_second_claim)
 {
     ck_assert_str_eq(mix_run(UINT64_C(10079162515980040), NULL).broken, "");

@@ -1,6 +1,7 @@
 /* Tests which snapshots count as backups, in which order, and for which cluster. */
 #include <string.h>
 
+#include "common/message.h"
 #include "test/lib/shelf.h"
 #include "test/lib/unit.h"
 
@@ -154,6 +155,24 @@ TEST(a_recovery_takes_over_and_the_former_owner_can_take_it_back)
     ck_assert_ptr_nonnull(strstr(chosen("run-0002", 0), "another cluster"));
     shelf.claim = b;
     ck_assert_str_eq(shelf_list(), "2:state 1:state");
+}
+
+/* In the second case the cluster had a later backup, which the other owner has let expire. */
+TEST_LOOP(data_keeps_its_identity_after_a_take_over_if_its_last_backup_is_left, 0, 2)
+{
+    Skep__BackupClaim *a = shelf.claim;
+
+    shelf_back_up(0, BOTH);
+    const Skep__BackupSnapshot *first = shelf.manifest->snapshots[1];
+
+    recover_as("b");
+    shelf_back_up(1, SHELF_ITEMS(shelf_state(), shelf_item("db", "other", 100)));
+    ck_assert_int_eq(configure(a, CLAIM_KNOWN | CLAIM_TAKE_OVER), 0);
+    shelf_upload(BOTH);
+    LIST_ADD(&shelf.arena, shelf.job->n_paths, shelf.job->paths,
+             _i == 0 ? first->id : shelf_str("expired"));
+    shelf_complete();
+    ck_assert_int_eq(strcmp(shelf.manifest->snapshots[1]->identity, first->identity) == 0, _i == 0);
 }
 
 TEST(a_second_recovery_sees_all_its_ancestors)
