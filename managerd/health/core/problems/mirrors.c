@@ -98,6 +98,26 @@ static bool offer_newest_copy(struct scan *s, Skep__Problem *p, const Skep__Volu
     return true;
 }
 
+/* The leftover disk of a deleted mirror gives the same reports as a mirror whose current copy is
+ * not mounted, so only the operator can tell them apart. */
+static void explain_leftover(struct scan *s, Skep__Problem *p, const Skep__Mirror *m)
+{
+    bool lacks_copy = false;
+
+    for (size_t i = 0; i < m->n_sides; i++)
+        lacks_copy |= mirror_side_is_current(m->sides[i]) && !m->sides[i]->whole;
+    if (!lacks_copy || !m->formatted || !MIRROR_IS(m, IN_DOUBT))
+        return;
+    scan_explain(s, p,
+                 "If the mirror was deleted after the managers' backup, delete its leftover disk "
+                 "instead, and reboot that host");
+    scan_detail(
+        s, p,
+        "That disk is the folder in the engine's skep-mirrors whose file 'assignment' "
+        "contains %s. A newer mirror of this name has another ID, and is adopted afterwards",
+        m->id);
+}
+
 /* A failover destroys the writes that its copy lacks, so it is offered only when no host is left to
  * wait for. Until then the command lacks --from, and only says what could be given up. */
 static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char *cause)
@@ -121,6 +141,7 @@ static void report_unavailable(struct scan *s, const Skep__Mirror *m, const char
     Skep__Problem *p =
         scan_report(s, PROBLEM_MIRROR_UNAVAILABLE, "is not available", "%s. %s", cause, way);
 
+    explain_leftover(s, p, m);
     if (v == NULL || !m->formatted || first == NULL ||
         (sure && !parted && !is_unknown && mirrors_is_lost(s->store, m) &&
          offer_newest_copy(s, p, v, m)))

@@ -1,4 +1,5 @@
 /* Tests managers that are restored from a backup which is older than a mirror. */
+#include "test/lib/status_text.h"
 #include "test/unit/managerd/volumes/core/mirror_world.h"
 
 FIXTURE(setup, teardown);
@@ -97,6 +98,51 @@ TEST_LOOP(restored_managers_adopt_a_newer_mirror, 0, 4)
     ck_assert_str_eq(volume("data")->mirror_id, id);
     ck_assert_str_eq(the_mirror()->stack, "shop");
     ck_assert_uint_eq(the_mirror()->spec->annotations->n_labels, 0);
+}
+
+/* The reports would be the same if the current copy were only unmounted, so an operator decides. */
+TEST_LOOP(the_status_says_how_to_get_past_the_leftover_disk_of_a_deleted_mirror, 0, 2)
+{
+    Skep__VolumeRemoveRequest remove = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+    Skep__MirrorStatus *left = MESSAGE_NEW(&arena, mirror_status);
+    size_t host = 0;
+
+    deploy("db", SHOP_MIRROR VOLUME(0, "old"));
+    run_s(5);
+    struct store_snapshot *backup = store_snapshot_take(w.store);
+
+    left->id = keep(the_mirror()->id);
+    left->disk_id = keep(mirror_standby_side(the_mirror())->disk_id);
+    left->disk = _i == 0 ? SKEP__MIRROR_STATUS__DISK__PARTIAL : SKEP__MIRROR_STATUS__DISK__WHOLE;
+    while (host + 1 < HOSTS && !same(nodes[host], mirror_standby_side(the_mirror())->node_id))
+        host++;
+    ck_assert_int_eq(world_service_remove(&w, "db"), 0);
+    run_s(3);
+    memset(folders, 0, sizeof(folders));
+    remove.ref = (char *)"old";
+    ck_assert_int_eq(world_change(&w, control_volume_remove, &remove.base), 0);
+    run_s(15);
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(10);
+    const char *newer = keep(the_mirror()->id);
+
+    restore(backup);
+    ck_assert_ptr_null(strstr(status_text(&arena, w.store, w.wall_ns), "deleted"));
+    LIST_ADD(&arena, reports[host].n_statuses, reports[host].statuses, left);
+    report_disks(NULL);
+    ck_assert_ptr_null(mirrors_get(w.store, newer));
+    const Skep__Problem *p = status_problem(&arena, w.store, w.wall_ns, "mirror-unavailable");
+
+    contains(p->explanation, "If the mirror was deleted after the managers' backup");
+    contains(p->detail, left->id);
+    ck_assert_ptr_null(p->remedy);
+    reports[host].n_statuses--;
+    report_disks(NULL);
+    ck_assert_str_eq(mirrors_named(w.store, "shop")->id, newer);
+    deploy("db", SHOP_MIRROR DATA);
+    run_s(30);
+    expect_at_rest(true);
+    ck_assert_str_eq(volume("data")->mirror_id, newer);
 }
 
 TEST(tasks_wait_for_an_adopted_mirror_until_an_operator_gives_a_host_up)
