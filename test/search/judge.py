@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from dataclasses import dataclass
 from datetime import datetime
+from statistics import median_low
 
 PATIENCE_S = 8  # of a visitor
 PROXY_WAIT_S = 15  # for which the proxy lets a request wait for the next task
@@ -318,3 +319,13 @@ def late_forecast(notice: str, volume: str, free_mb: int) -> str:
     if not notice or free_mb < 40:
         return f'the disk has only {free_mb} MB left, and "status" has not named {volume} in time: {notice}'
     return '' if f'volume {volume}.' in notice else f'{volume} grows, but "status" says: {notice}'
+
+
+def keeps_growing(name: str, values: list[int]) -> str | None:
+    """Judges one size after each step of a long life. Its medians hide the peaks of single steps, and restarts."""
+    third = len(values) // 3
+    if third < 20:
+        return None
+    first, second, last = (median_low(values[at:at + third]) for at in (0, third, 2 * third))
+    if all(later > max(1.1 * earlier, earlier + 3) for earlier, later in ((first, second), (second, last))):
+        return f'{name}: {first}, {second} and {last} in the thirds of {len(values)} steps'

@@ -1,10 +1,11 @@
 """Plays a script on a real cluster, and applies the rules of judge.py after each step."""
 import random
+import re
 import time
 from dataclasses import dataclass, field, replace
 
 import judge
-from hosts import Laptop, Stuck, wait_until
+from hosts import HERE, Laptop, Stuck, wait_until
 from project import Checkout
 from steps import Steps
 from visitors import FLOATING, SITE, Visitors, in_background
@@ -57,6 +58,7 @@ class Life(Steps):
         self.number, self.visitors = 0, None
         self.is_closed = True  # the team has taken the project down
         self.lasting_problems, self.worked_at = set(), 0
+        self.sizes = {}  # of each kind, after each step
 
     def fail(self, rule, text):
         if text:
@@ -218,6 +220,16 @@ class Life(Steps):
         problems = {f'{problem["Code"]} {problem["Name"]} ({problem["Severity"]})' for problem in self.open_problems()}
         return problems, self.are_served()
 
+    def note_sizes(self):
+        """Notes the stored objects, and the largest size of each kind on any host."""
+        sizes = {f'stored objects of the kind {kind}': int(count) for kind, count in
+                 re.findall(r'^skep_objects\{kind="(\w+)"\} (\d+)', self.laptop.run('metrics').out, re.MULTILINE)}
+        for host in self.members:
+            for count, name in re.findall(r'(\d+) (.*)', self.lab('exec', host, HERE / 'sizes.sh')):
+                sizes[name] = max(sizes.get(name, 0), int(count))
+        for name, size in sizes.items():
+            self.sizes.setdefault(name, []).append(size)
+
     def follow_advice(self):
         """Pastes the commands that one of the outputs advises, up to the first that changes something."""
         texts = [text for text in [result.text for result in self.diagnose()] + [self.scene.failed_command]
@@ -306,6 +318,7 @@ class Life(Steps):
         self.check_rest()
         self.check_story()
         self.note_revision()
+        self.note_sizes()
 
     def begin(self):
         self.laptop = Laptop(self.lab, self.folder)
@@ -345,6 +358,8 @@ class Life(Steps):
                 self.number += 1
                 self.log(f'==== step {self.number}: {step}')
                 self.play_step(step)
+            for name, values in self.sizes.items():
+                self.fail('growth', judge.keeps_growing(name, values))
         except Stuck as error:
             self.fail('stuck', str(error))
         finally:

@@ -151,12 +151,12 @@ class Drawing:
         return Step(first, second, delay, may_fail and self.dice.random() < 0.5)
 
 
-def draw(seed, apps, faults, harmless=False):
+def draw(seed, apps, faults, harmless=False, length=LENGTH):
     dice = random.Random(seed)
     name = dice.choice(sorted(apps))
     traits = tuple(trait for trait, chance in zip(TRAITS, (2 / 3, 1 / 2, 1 / 3)) if dice.random() < chance)
     drawing = Drawing(dice, apps[name], faults)
-    steps = (Step(drawing.pick(drawing.harmless())) if harmless else drawing.step() for _ in range(LENGTH))
+    steps = (Step(drawing.pick(drawing.harmless())) if harmless else drawing.step() for _ in range(length))
     return Script(name, traits, tuple(steps))
 
 

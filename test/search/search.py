@@ -68,6 +68,8 @@ def play(script, options, out, programs=None):
             (out / 'requests.txt').write_text(''.join(
                 f'{judge.clock(r.began)} {r.ended - r.began:.2f} {r.result} {r.version} {r.setting}\n'
                 for r in judge.between(requests, 0)))
+            (out / 'sizes.txt').write_text(''.join(
+                f'{name}: {" ".join(map(str, values))}\n' for name, values in sorted(life.sizes.items())))
             if life.failures:
                 lab('save-logs', out / 'logs')
             if options.keep:
@@ -184,6 +186,7 @@ def parse_options():
     add = parser.add_argument
     add('file', nargs='?', type=Path, help='play this script')
     add('--seed', type=int, help='play the script of this seed')
+    add('--steps', type=int, default=scripts.LENGTH, metavar='N', help='draw so many steps for it (default: 25)')
     add('--print', action='store_true', help='only print that script')
     add('--compare', action='store_true', help='play it on the latest release too, and print the differences')
     add('--keep', action='store_true', help='keep its lab until Enter is pressed')
@@ -219,7 +222,7 @@ def main():
             return min(1, search(options))
         apps = read_apps()
         script = (scripts.parse(options.file.read_text()) if options.file else
-                  scripts.draw(options.seed, apps, fault_names(), options.harmless))
+                  scripts.draw(options.seed, apps, fault_names(), options.harmless, options.steps))
         scripts.check(script, apps, fault_names())
         if options.print:
             return print(script, end='')

@@ -44,6 +44,11 @@ class Rules(unittest.TestCase):
         for wrong in (('', 'shop_data', 200), (text, 'shop_data', 20), (text, 'shop', 200)):
             self.assertTrue(judge.late_forecast(*wrong))
 
+    def test_growth(self) -> None:
+        self.assertIn('24, 54 and 84', judge.keeps_growing('files', list(range(10, 100))))
+        for values in ([min(step, 30) for step in range(90)], [step % 30 for step in range(90)], list(range(25))):
+            self.assertIsNone(judge.keeps_growing('files', values))
+
     def test_older_checkout(self):
         line = 'shop is protected: this checkout lacks commit 1a2b3c4d, on which revision 2 is based\n'
         asked, warned = printed((0, line), status=1), printed((0, 'Warning: ' + line), err='Warning: ' + line)
