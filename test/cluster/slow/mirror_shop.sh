@@ -1,7 +1,7 @@
 #!/bin/bash
 # The shop on a mirror sells through one HTTPS name, and loses no acknowledged order in an upgrade and in power cuts.
 # Nothing is typed between an accident and the next order. Each loss of the active host prints its times beside their goal.
-#   PROOF_PARTS         the names of part_ functions. If the first is `upgrade`, the shop opens on the latest release. A long run is
+#   PROOF_PARTS         the names of part_ functions. If the first is `upgrade`, the shop opens on the latest release, protected. A long run is
 #                       'in_turn partitions resync_target leader in_turn resync_source one_way replacement'
 # lab: own
 # vm: yes
@@ -196,7 +196,7 @@ begin_with_release() {
     needs_release "$LATEST_RELEASE"
     check "the latest release's package" make -s -C "$old/../.." CFLAGS="$RELEASE_CFLAGS" deb &&
         check "this version's package" make -s -C "$root" deb || return
-    SHOP=$old/../../deploy/examples/shop
+    SHOP=$old/../../deploy/examples/shop protect=true
     package=$(echo "$root"/build/packages/skep_*+debian12_amd64.deb)
     LAB_VM_PACKAGE=$(echo "$old"/../packages/skep_*_amd64.deb) && export LAB_VM_PACKAGE
 }
@@ -237,10 +237,11 @@ write_project() {
     cp -r "$SHOP" "$work/shop" && sed -i "$SHOP_UNPROTECTED" "$work/shop/compose.yaml" &&
         printf '%s\n' "${SHOP_IMAGES[@]}" >"$work/shop/.env" &&
         sed -i 's/# x-skep: {https:/x-skep: {https:/; s/service_healthy/service_started/' "$work/shop/compose.yaml" &&
-        printf '%s\n' 'x-skep: {mirror: 1G}' services: '  '{front,api,redis,db}': {healthcheck: {disable: true}}' >"$work/shop/compose.override.yaml"
+        printf '%s\n' "x-skep: {mirror: 1G, protect: $protect}" services: '  '{front,api,redis,db}': {healthcheck: {disable: true}}' \
+            >"$work/shop/compose.override.yaml"
 }
 
-parts=${PROOF_PARTS:-upgrade active resync_source}
+parts=${PROOF_PARTS:-upgrade active resync_source} protect=false
 LAB_VM_IMAGES=$("$here/images/build.sh") && export LAB_VM_IMAGES
 [[ $parts != upgrade* ]] || begin_with_release || finish
 {
