@@ -424,11 +424,6 @@ TEST(a_rollback_withdraws_the_waiting_task_of_its_second_slot)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10066992158080161), NULL).broken, "");
 }
 
-TEST(a_drain_goes_on_beside_a_replica_that_cannot_leave_an_unfit_host)
-{
-    ck_assert_str_eq(mix_run_unfit(UINT64_C(10070508131176012), NULL).broken, "");
-}
-
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -68,10 +68,7 @@ static bool takes_place(struct pass *p, const struct slot *s)
 {
     const Skep__Task *t = slot_newest(s);
 
-    /* A move off an unfit node may wait for a node without end. */
-    if (s->successor != NULL)
-        return !s->successor->move->heals || task_is_on_node(s->successor);
-    if (s->move_begun)
+    if (s->successor != NULL || s->move_begun)
         return true;
     if (t == NULL || t->move == NULL || !task_is_wanted(t) || task_has_ended(t))
         return false;
