@@ -1,7 +1,7 @@
 /* Lets backups, checks and restores run beside all else, and checks K7: after the faults every run
  * ends, and the schedule backs up every volume. */
 #include "common/text_list.h"
-#include "managerd/backups/core/items.h"
+#include "managerd/model/restores.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/volumes/core/plan.h"
 #include "test/sim/mix/life.h"
@@ -57,17 +57,20 @@ void mix_backups_calm(struct life *l)
     await_runs(l);
 }
 
-/* If a restore has replaced only a part, "the services refuse to start, and their data gets no
- * backup" (docs/reference/restores.md). This operator does not run the restore again. */
-static bool is_half_restored(struct life *l, const Skep__Volume *v)
+/* If a restore has replaced only a part, the services refuse to start, and the manual says "Run the
+ * restore again" (docs/reference/restores.md). Any of its volumes takes the others along. */
+void mix_backups_repeat_restore(struct life *l, const Skep__Service *service)
 {
-    const struct backup_items all = backup_items_find(&l->arena, l->world.store);
+    const Skep__BackupRun *run = restore_holding(l->world.store, service);
 
-    for (size_t i = 0; i < all.count; i++) {
-        if (all.items[i].volume == v && all.items[i].record != NULL)
-            return strstr(all.items[i].record->error, "not completely restored") != NULL;
-    }
-    return false;
+    if (run == NULL)
+        return;
+    const char *name = arena_strdup(&l->arena, run->steps[0]->snapshot->item->name);
+
+    life_tell(l, "backup restore %s, again", name);
+    if (sim_backups_restore(&l->backups, name) < 0)
+        life_break(l, "K7: a restore cannot be repeated: %s", l->world.e.message);
+    await_runs(l);
 }
 
 void mix_backups_end(struct life *l)
@@ -86,8 +89,7 @@ void mix_backups_end(struct life *l)
          o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
 
-        if (v == disks_claimed(l->disks, volume_name(v)) && v->backed_up_at < since_ns &&
-            !is_half_restored(l, v))
+        if (v == disks_claimed(l->disks, volume_name(v)) && v->backed_up_at < since_ns)
             life_break(l, "K7: %s gets no backup", volume_name(v));
     }
 }

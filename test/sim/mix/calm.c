@@ -134,6 +134,10 @@ static bool has_converged(struct life *l, struct err *e)
 
 static void start_services(struct life *l)
 {
+    for (const struct member *m = l->members; m < l->members + ROLES; m++) {
+        if (life_service(l, m) != NULL)
+            mix_backups_repeat_restore(l, life_service(l, m));
+    }
     l->intent = OTHER_COMMAND;
     for (const struct member *m = l->members; m < l->members + ROLES; m++) {
         const Skep__Service *s = life_service(l, m);

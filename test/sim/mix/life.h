@@ -337,6 +337,7 @@ void mix_backups_begin(struct life *l);
 void mix_backups_command(struct life *l);
 /* Turns the schedule off, and waits for the runs. */
 void mix_backups_calm(struct life *l);
+void mix_backups_repeat_restore(struct life *l, const Skep__Service *service);
 void mix_backups_end(struct life *l);
 bool mix_backups_concern(const struct life *l, const struct member *m, Skep__BackupRun__Type type);
 
