@@ -25,6 +25,8 @@ static void on_task(struct life *l, const Skep__Task *from, const Skep__Task *to
         mix_rebalance_task(l, m, to);
     if (from == NULL && m->role == REPORT)
         mix_runs_task(l, to);
+    if (from == NULL && to->move != NULL && to->slot < SLOTS_MAX)
+        m->moved_ms[to->slot] = l->world.now_ms;
     if (to->move != NULL && to->node_id[0] == '\0' && to->status->error[0] != '\0')
         m->refused_ms = l->world.now_ms;
     if (from != NULL && is_up(from) && to->desired_state == TASK(SHUTDOWN))

@@ -30,6 +30,14 @@ static int64_t deadline_ns(const Skep__Service *s)
     return ns != 0 ? ns : DEFAULT_DEADLINE_S * TEXT_NS_PER_S;
 }
 
+/* The stored time makes a successor seem younger if a later leader's clock is behind. */
+static int64_t age_ns(const struct life *l, const struct member *m, const Skep__Task *t)
+{
+    uint64_t passed_ms = t->slot < SLOTS_MAX ? l->world.now_ms - m->moved_ms[t->slot] : 0;
+
+    return MAX(l->world.wall_ns - t->meta->created_at, (int64_t)passed_ms * TEXT_NS_PER_MS);
+}
+
 static struct successors successors_of(const struct life *l, const struct member *m,
                                        const Skep__Task *t)
 {
@@ -47,7 +55,7 @@ static struct successors successors_of(const struct life *l, const struct member
         if (o->move == NULL || release_of(life_spec_of(l, o)) != release_of(life_spec_of(l, t)))
             continue; /* the trouble of another version is no reason to give this one up */
         s.failures += o->status->state == TASK(FAILED);
-        s.overdue |= l->world.wall_ns - o->meta->created_at >= deadline_ns(life_service(l, m));
+        s.overdue |= age_ns(l, m, o) >= deadline_ns(life_service(l, m));
     }
     return s;
 }
