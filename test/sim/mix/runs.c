@@ -3,7 +3,8 @@
 
 #define PERIOD_NS (PERIOD_S * TEXT_NS_PER_S)
 
-enum { TASKS_MAX = 120 };
+/* A run that keeps failing has its history of five tasks, one that has just ended, and the next. */
+enum { TASKS_MAX = 120, RUN_TASKS_MAX = 7 };
 
 static void require(struct life *l, bool holds, const char *rule)
 {
@@ -99,5 +100,11 @@ void mix_runs_check(struct life *l)
     }
     require(l, running <= 1 || s->spec->schedule->overlap == SKEP__SCHEDULE__OVERLAP__ALLOW,
             "C3: two runs overlap");
-    require(l, store_service_task_count(l->world.store, s->id) <= TASKS_MAX, "C4: tasks pile up");
+    /* Up to 100 runs may overlap (docs/reference/schedules.md). Their tasks are removed later than
+     * their entries. */
+    if (s->schedule_status != NULL)
+        l->runs.most = MAX(l->runs.most, s->schedule_status->n_runs);
+    const size_t limit = MAX((size_t)TASKS_MAX, l->runs.most * RUN_TASKS_MAX);
+
+    require(l, store_service_task_count(l->world.store, s->id) <= limit, "C4: tasks pile up");
 }

@@ -434,6 +434,11 @@ TEST(a_drain_gives_up_at_the_progress_deadline_under_a_clock_that_is_behind)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10076422816040090), NULL).broken, "");
 }
 
+TEST(many_overlapping_runs_that_fail_each_keep_their_history)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10058810150520162), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
