@@ -77,17 +77,18 @@ bool file_run_counts(const struct store *s, const Skep__Service *service, const 
     return release_same_tasks(spec, service->spec);
 }
 
-bool file_update_has_more(struct arena *a, const Skep__Service *service,
+bool file_update_has_more(struct arena *a, const struct store *s, const Skep__Service *service,
                           const ProtobufCMessage *file)
 {
-    const Skep__UpdateStatus *u = service->update_status;
-
-    if (u == NULL || service->previous_spec == NULL)
+    if (service->previous_spec == NULL ||
+        (!service_is_paused(service) &&
+         service_update_state(service) != SKEP__UPDATE_STATUS__STATE__UPDATING))
         return false;
-    return (u->state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
-            u->state == SKEP__UPDATE_STATUS__STATE__UPDATING) &&
-           !message_equal(
-               (const ProtobufCMessage *)file_spec_moved(a, service->spec, file, "")->task,
-               (const ProtobufCMessage *)file_spec_moved(a, service->previous_spec, file, "")
-                   ->task);
+    /* After a rollback, the previous spec need not be one that has worked. */
+    const Skep__Revision *proven = release_proven(s, service);
+    const Skep__ServiceSpec *before = proven != NULL ? proven->spec : service->previous_spec;
+
+    return !message_equal(
+        (const ProtobufCMessage *)file_spec_moved(a, service->spec, file, "")->task,
+        (const ProtobufCMessage *)file_spec_moved(a, before, file, "")->task);
 }

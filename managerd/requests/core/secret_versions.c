@@ -233,7 +233,7 @@ static int move_services(const struct control_env *env, const char *stack,
         if (file_lagging_id(v->spec, file) == NULL || file_stack_has(stack, v->spec->annotations))
             continue;
         /* The new version would bring that update to the remaining tasks. */
-        bool held = release_is_held(v) && file_update_has_more(env->arena, v, file);
+        bool held = release_is_held(v) && file_update_has_more(env->arena, s, v, file);
 
         if (held && v->run_state == SKEP__RUN_STATE__RUN_ACTIVE)
             return refuse_held(v, file, e);

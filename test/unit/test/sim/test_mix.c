@@ -439,6 +439,11 @@ TEST(many_overlapping_runs_that_fail_each_keep_their_history)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10058810150520162), NULL).broken, "");
 }
 
+TEST(rotations_do_not_retry_the_image_of_a_paused_rollback)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10000000772001108), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -186,7 +186,7 @@ static void move_back(const struct watch *w, const Skep__Service *old)
         service.spec = file_spec_moved(w->arena, old->spec, w->file, w->rollout.previous_id);
         service.deployed_version = release_deployed_version(old);
         /* An update of more than the file stays on trial, and keeps its way back. */
-        if (file_update_has_more(w->arena, old, w->file)) {
+        if (file_update_has_more(w->arena, w->env->store, old, w->file)) {
             status = *old->update_status;
             status.started_at = MIN(status.started_at, w->env->wall_ns); /* by another clock */
             service.update_status = &status;
