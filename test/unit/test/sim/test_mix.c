@@ -444,6 +444,16 @@ TEST(rotations_do_not_retry_the_image_of_a_paused_rollback)
     ck_assert_str_eq(mix_run(UINT64_C(10000000772001108), NULL).broken, "");
 }
 
+TEST(a_drain_goes_on_beside_a_replica_that_cannot_leave_an_unfit_host)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10070508131176012), NULL).broken, "");
+}
+
+TEST(a_drain_waits_for_a_replica_that_can_leave_an_unfit_host)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10076422816040117), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

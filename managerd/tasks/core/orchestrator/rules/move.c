@@ -68,7 +68,10 @@ static bool takes_place(struct pass *p, const struct slot *s)
 {
     const Skep__Task *t = slot_newest(s);
 
-    if (s->successor != NULL || s->move_begun)
+    /* A move off an unfit node may wait for a node without end, and keeps no pace itself. */
+    if (s->successor != NULL)
+        return !s->successor->move->heals || !finds_no_node(p, s->successor);
+    if (s->move_begun)
         return true;
     if (t == NULL || t->move == NULL || !task_is_wanted(t) || task_has_ended(t))
         return false;
