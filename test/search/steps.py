@@ -315,11 +315,12 @@ class Steps:
         self.must('backup', 'restore', '--stack', self.name, '--as', 'try', '--yes')
 
         def lost():
-            listing = self.visitors.ask('/entries', site='try.example.com')[1]
-            return judge.lost_entries(self.backup[0], listing, self.app['stores'])
+            request, listing = self.visitors.ask('/entries', site='try.example.com')
+            stores = sorted(judge.lost_entries(self.backup[0], listing, self.app['stores']))
+            return stores and f'the staging copy answers {request.result}, and lacks entries of the backup in {stores}'
 
         if not self.wait(90, lambda: not lost()):
-            self.fail('data', f'the staging copy lacks entries of the backup in {sorted(lost())}')
+            self.fail('data', lost())
         self.must(*staging, 'down', '-v', '--yes', checkout=branch)
         for volume in self.laptop.ask('volume', 'ls'):
             if volume['Name'].startswith('try_folder'):
