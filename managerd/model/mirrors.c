@@ -190,9 +190,9 @@ const Skep__MirrorSide *mirrors_fallback(const struct store *s, const Skep__Mirr
         const Skep__MirrorSide *side = m->former_sides[i];
 
         if (mirrors_can_take_over(s, m, side) &&
-            (best == NULL || (node_is_ready(store_node(s, side->node_id)) &&
-                              (!node_is_ready(store_node(s, best->node_id)) ||
-                               mirrors_has_label(m, side->disk_id)))))
+            (best == NULL ||
+             (node_is_ready(store_node(s, side->node_id)) &&
+              (node_is_down(store_node(s, best->node_id)) || mirrors_has_label(m, side->disk_id)))))
             best = side;
     }
     return best;

@@ -454,6 +454,11 @@ TEST(a_drain_waits_for_a_replica_that_can_leave_an_unfit_host)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10076422816040117), NULL).broken, "");
 }
 
+TEST(no_older_copy_is_advised_while_the_host_of_a_newer_one_is_only_disconnected)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10010555419760131), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -54,6 +54,19 @@ TEST_LOOP(a_failover_takes_it_with_consent, 0, 3)
         drbd_disk_count(d, 1) + drbd_disk_count(d, 2) + (_i != 1 ? drbd_disk_count(d, 0) : 0), 2);
 }
 
+/* A disconnected host is usually back within seconds, with its newer copy. */
+TEST_LOOP(it_is_preferred_to_a_whole_successor_only_if_that_host_is_down, 0, 2)
+{
+    Skep__Mirror *m = copy_of(&mirror()->base);
+    Skep__Node *node = copy_of(&store_node(w->store, "n2")->base);
+
+    ((Skep__MirrorSide *)mirror_standby_side(m))->whole = true;
+    node->status->state =
+        _i == 0 ? SKEP__NODE_STATE__NODE_DISCONNECTED : SKEP__NODE_STATE__NODE_DOWN;
+    put(&node->base);
+    ck_assert_str_eq(mirrors_fallback(w->store, m)->node_id, _i == 0 ? "n2" : "n1");
+}
+
 TEST(it_catches_up_again_if_its_successor_never_does)
 {
     const char *disk = arena_strdup(&arena, mirror_former_copy(mirror())->disk_id);
