@@ -249,6 +249,11 @@ bool recovery_is_failed_attempt(const struct store *s)
     return has_service(s, "", true);
 }
 
+char *recovery_attempted_backup(const struct store *s)
+{
+    return recovery_import_step(last_run(s, ""))->snapshot->run_id;
+}
+
 bool recovery_state_fits(const struct store *former, const struct recovery_source *source)
 {
     const char *stack = source->request->stack, *run_id = source->request->run_id;

@@ -419,6 +419,11 @@ TEST(a_restore_that_has_replaced_only_a_part_can_be_repeated)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10000000772000335), NULL).broken, "");
 }
 
+TEST(a_failed_recovery_does_not_let_the_last_usable_state_expire)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10006034824000036), NULL).broken, "");
+}
+
 TEST(a_quick_scaling_leaves_no_second_claim)
 {
     ck_assert_str_eq(mix_run(UINT64_C(10079162515980040), NULL).broken, "");

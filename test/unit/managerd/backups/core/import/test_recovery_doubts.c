@@ -66,6 +66,7 @@ TEST_LOOP(a_failed_attempt_is_passed_over_until_it_is_used, 0, 4)
     back_up(NULL);
     recover_fully("orders");
     ck_assert(is_passed_over());
+    ck_assert_str_eq(recovery_attempted_backup(now->s), "first");
     if (_i == 0)
         request->run_id = (char *)"first";
     else if (_i == 1)
