@@ -80,15 +80,15 @@ bool file_run_counts(const struct store *s, const Skep__Service *service, const 
 bool file_update_has_more(struct arena *a, const struct store *s, const Skep__Service *service,
                           const ProtobufCMessage *file)
 {
-    if (service->previous_spec == NULL ||
-        (!service_is_paused(service) &&
-         service_update_state(service) != SKEP__UPDATE_STATUS__STATE__UPDATING))
-        return false;
-    /* After a rollback, the previous spec need not be one that has worked. */
-    const Skep__Revision *proven = release_proven(s, service);
-    const Skep__ServiceSpec *before = proven != NULL ? proven->spec : service->previous_spec;
+    const Skep__UpdateStatus__State state = service_update_state(service);
+    bool unproven = state == SKEP__UPDATE_STATUS__STATE__PAUSED ||
+                    state == SKEP__UPDATE_STATUS__STATE__UPDATING ||
+                    (state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_PAUSED &&
+                     release_was_only_tried(s, service, service->spec));
 
-    return !message_equal(
-        (const ProtobufCMessage *)file_spec_moved(a, service->spec, file, "")->task,
-        (const ProtobufCMessage *)file_spec_moved(a, before, file, "")->task);
+    return unproven && service->previous_spec != NULL &&
+           !message_equal(
+               (const ProtobufCMessage *)file_spec_moved(a, service->spec, file, "")->task,
+               (const ProtobufCMessage *)file_spec_moved(a, service->previous_spec, file, "")
+                   ->task);
 }

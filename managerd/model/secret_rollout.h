@@ -14,8 +14,8 @@ bool file_job_runs_again(const struct store *s, const Skep__Service *service);
 bool file_run_stands(const struct store *s, const Skep__Service *service);
 /* Tells whether a completed task is its slot's last, and lacks only versions taken in that way. */
 bool file_run_counts(const struct store *s, const Skep__Service *service, const Skep__Task *run);
-/* Tells whether the service has an unfinished update, or a paused rollback, that differs from its
- * last proven version in more than this file. */
+/* Tells whether the service has an unfinished update that changes more than this file. A paused
+ * rollback to a version that has never completed counts as one. */
 bool file_update_has_more(struct arena *a, const struct store *s, const Skep__Service *service,
                           const ProtobufCMessage *file);
 
