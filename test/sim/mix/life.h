@@ -109,7 +109,7 @@ struct life {
         uint64_t started, created;  /* the last run that was started, and that got a task */
         uint64_t away[DISKS_HOSTS]; /* the last run before the host's return */
         uint64_t before_calm;       /* the last run that was started before the faults ended */
-        size_t most;                /* the most entries that the history has had */
+        size_t most;                /* the most entries while runs could overlap */
         bool counting;              /* the schedule has begun since the creation or the last stop */
     } runs;
     struct {

@@ -4,7 +4,7 @@
 #define PERIOD_NS (PERIOD_S * TEXT_NS_PER_S)
 
 /* A run that keeps failing has its history of five tasks, one that has just ended, and the next. */
-enum { TASKS_MAX = 120, RUN_TASKS_MAX = 7 };
+enum { TASKS_MAX = 120, RUN_TASKS_MAX = 7, ENTRIES_MAX = 100 + RUNS_KEPT };
 
 static void require(struct life *l, bool holds, const char *rule)
 {
@@ -102,8 +102,8 @@ void mix_runs_check(struct life *l)
             "C3: two runs overlap");
     /* Up to 100 runs may overlap (docs/reference/schedules.md). Their tasks are removed later than
      * their entries. */
-    if (s->schedule_status != NULL)
-        l->runs.most = MAX(l->runs.most, s->schedule_status->n_runs);
+    if (s->schedule_status != NULL && s->spec->schedule->overlap == SKEP__SCHEDULE__OVERLAP__ALLOW)
+        l->runs.most = MAX(l->runs.most, MIN(s->schedule_status->n_runs, (size_t)ENTRIES_MAX));
     const size_t limit = MAX((size_t)TASKS_MAX, l->runs.most * RUN_TASKS_MAX);
 
     require(l, store_service_task_count(l->world.store, s->id) <= limit, "C4: tasks pile up");
