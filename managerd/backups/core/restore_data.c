@@ -57,17 +57,35 @@ static bool has_activated(const Skep__BackupStep *step, const struct backup_item
            strcmp(step->snapshot->item->name, it->item->name) == 0;
 }
 
+/* A wrong clock can date an earlier backup after the restore, so the store's order must agree. That
+ * order does not suffice, because a backup that began before the restore may end after it. */
+static bool is_saved(const struct store *s, const Skep__BackupRecord *record,
+                     const Skep__BackupRun *restore)
+{
+    bool has_later = false;
+
+    if (record == NULL || record->succeeded_at < restore->started_at)
+        return false;
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
+        if (run->type != SKEP__BACKUP_RUN__TYPE__BACKUP)
+            continue;
+        if (run->started_at == record->succeeded_at)
+            return run->meta->version > restore->meta->version;
+        has_later |= run->meta->version > restore->meta->version;
+    }
+    return has_later;
+}
+
 const Skep__BackupSnapshot *restore_unsaved(const struct store *s, const struct backup_item *it)
 {
     const Skep__BackupSnapshot *found = NULL;
     uint64_t version = 0;
 
     EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
-        if (run->meta->version < version ||
-            (it->record != NULL && it->record->succeeded_at >= run->started_at))
+        if (run->meta->version < version)
             continue;
         for (size_t i = 0; i < run->n_steps; i++) {
-            if (has_activated(run->steps[i], it)) {
+            if (has_activated(run->steps[i], it) && !is_saved(s, it->record, run)) {
                 found = run->steps[i]->snapshot;
                 version = run->meta->version;
             }

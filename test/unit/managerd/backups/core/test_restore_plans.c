@@ -454,10 +454,29 @@ TEST_LOOP(restored_data_cannot_be_removed_before_its_next_backup, 0, 2)
     int expected = _i == 0 ? -ERR_PRECONDITION : 0;
 
     begin_after_restore("", _i == 0 ? 2 : 7);
+    if (_i == 1)
+        add(MESSAGE_NEW(&f.arena, backup_run), "id=saved started_at=7 ended_at=8");
     ck_assert_int_eq(check_removal("data"), expected);
     ck_assert_int_eq(check_removal("shop"), expected);
     ck_assert_int_eq(check_removal("old"), expected);
     ck_assert_int_eq(check_removal("other"), 0);
+}
+
+/* The last backup is dated after the restore. A recovery has brought its record, or else it ran
+ * before the restore, and a later backup has failed. */
+TEST_LOOP(a_wrong_clock_does_not_make_restored_data_removable, 0, 2)
+{
+    begin_after_restore("", 7);
+    if (_i == 1) {
+        add(MESSAGE_NEW(&f.arena, backup_run), "id=saved started_at=7 ended_at=8");
+        Skep__BackupRun *restore = fixture_edit(&f, SKEP__KIND__KIND_BACKUP_RUN, "x");
+
+        restore->ended_at++;
+        ck_assert_int_eq(fixture_update(&f, restore), 0);
+        add(MESSAGE_NEW(&f.arena, backup_run), "id=later started_at=9 ended_at=10 error=failed");
+    }
+    ck_assert_int_eq(check_removal("data"), -ERR_PRECONDITION);
+    ck_assert_int_eq(check_removal("old"), -ERR_PRECONDITION);
 }
 
 static void begin_after_junk(const char *volume)
