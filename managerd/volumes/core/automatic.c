@@ -295,6 +295,31 @@ static int check_recent(struct run *r, const struct plan *p, struct err *e)
     return 0;
 }
 
+/* The policy rests on the standby copies. A failover takes the best copies that the cluster has,
+ * and without the standby copy's node these may be of any age, or be found only after the loss. */
+static int check_standby_nodes(const struct plan *p, struct err *e)
+{
+    const struct store *s = p->env->store;
+
+    for (size_t i = 0; i < p->volume_count; i++) {
+        const Skep__Volume *v = p->volumes[i];
+        const Skep__VolumeCopy *copy = volume_standby(v);
+
+        if (copy == NULL || volume_may_stay_behind(s, v))
+            continue;
+        const Skep__Node *node = store_node(s, copy->host->node_id);
+
+        if (node == NULL || plan_check_target(p, node, &(struct err){ 0 }) < 0)
+            return volume_advise(s, v,
+                                 err_set(e, ERR_PRECONDITION,
+                                         "the standby copy of volume %.64s is on node %s, which "
+                                         "cannot take over; start node %s, or ",
+                                         volume_name(v), copy->host->hostname, v->holder->hostname),
+                                 e);
+    }
+    return 0;
+}
+
 static void fail_over(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
@@ -303,7 +328,8 @@ static void fail_over(struct round *o, const Skep__Volume *v)
 
     if (!run_fenced(r, &p, failover_delay_ms(&p)) || !retry_is_due(r, v, VOLUME_TYPE(FAILOVER)))
         return;
-    if (plan_failover(&p, &e) == 0 && check_recent(r, &p, &e) == 0) {
+    if (plan_failover(&p, &e) == 0 && check_recent(r, &p, &e) == 0 &&
+        check_standby_nodes(&p, &e) == 0) {
         begin(o, &p, VOLUME_TYPE(FAILOVER));
         return;
     }

@@ -149,6 +149,21 @@ TEST(an_old_copy_is_taken_only_by_an_operator)
     assert_runs_on("n1");
 }
 
+TEST(a_standby_copy_that_has_left_the_cluster_vouches_for_no_older_one)
+{
+    create_db("volume_standby=5s" FAILOVER);
+    move_to("n2"); /* n0 has the standby copy now, and n1 an earlier one */
+    run_ms(120000);
+    lose("n0");
+    lose("n2");
+    world_node_remove(w, "n0");
+    run_ms(200000);
+    ck_assert_str_eq(volume("data")->holder->node_id, "n2");
+    contains(volume("data")->standby_error, "standby copy of volume data is on node n0");
+    follow_advice("copy on n1");
+    assert_runs_on("n1");
+}
+
 TEST(volumes_whose_copies_are_apart_fail_over_one_at_a_time)
 {
     create_db("task.container.mounts[0].volume_standby=5s" SECOND "wal");

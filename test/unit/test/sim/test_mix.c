@@ -86,6 +86,11 @@ TEST(a_service_that_shares_a_mirrored_volume_leaves_a_hanging_engine)
     ck_assert_str_eq(mix_run_unfit(700496, NULL).broken, "");
 }
 
+TEST(a_policy_does_not_fail_over_past_a_drained_standby_host)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10078920920760060), NULL).broken, "");
+}
+
 TEST(a_volume_leaves_its_mirror_across_a_power_cut)
 {
     const struct mix_result result = mix_run_unfit(98, NULL);
