@@ -410,8 +410,22 @@ static void play_unchanged(struct outcome *o, const struct sandbox_setup *setup,
     sandbox_free(b);
 }
 
+static bool is_rebalanced(const struct outcome *o, const Skep__PlanService *s,
+                          const Skep__PlanTask *t)
+{
+    struct store_iter it;
+
+    for (const Skep__Task *next = store_slot_tasks(o->store, s->id, t->slot, &it);
+         next != NULL && next->slot == t->slot; next = store_iter_next(&it)) {
+        if (next->move != NULL && next->move->rebalancing != 0 && task_is_wanted(next) &&
+            strcmp(next->move->from_task_id, t->old_task_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Leaves out what a plan without changes also shows, such as a stuck task that ideal agents start.
- */
+ * It leaves out a rebalancing's moves too, which depend on each choice among equally good nodes. */
 static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
                            Skep__PlanResponse *answer)
 {
@@ -426,7 +440,8 @@ static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
         for (size_t k = 0; k < s->n_tasks; k++) {
             Skep__PlanTask *t = s->tasks[k];
 
-            if (is_doubtful(o, s, t) && set_has(&anyway, key_of(&o->arena, s, t)))
+            if (is_doubtful(o, s, t) &&
+                (is_rebalanced(o, s, t) || set_has(&anyway, key_of(&o->arena, s, t))))
                 slots_uncount(s, t);
             else
                 s->tasks[count++] = t;

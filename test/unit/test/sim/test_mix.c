@@ -370,6 +370,11 @@ TEST(a_plan_names_no_rebalancing_of_another_service)
     ck_assert_str_eq(mix_run(910228, NULL).broken, "");
 }
 
+TEST(what_if_names_no_move_of_a_rebalancing)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10044481671220090), NULL).broken, "");
+}
+
 TEST(a_rollback_without_replicas_proves_no_migration)
 {
     ck_assert_str_eq(mix_run_releases(94100315, NULL).broken, "");
