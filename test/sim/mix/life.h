@@ -51,6 +51,7 @@ struct member {
     bool starts_first, has_secret, has_volume, has_soft_rules, has_soft_affinity;
     uint64_t commanded_ms;
     uint64_t refused_ms;             /* when the scheduler last found no node for a move */
+    uint64_t placed_ms[SLOTS_MAX];   /* when each slot's refused successor last got a node */
     uint64_t moved_ms[SLOTS_MAX];    /* when each slot's last move got its successor */
     uint64_t until_ms[MIX_FEATURES]; /* for the features that leave no state in the store */
     /* versions.c */

@@ -29,6 +29,9 @@ static void on_task(struct life *l, const Skep__Task *from, const Skep__Task *to
         m->moved_ms[to->slot] = l->world.now_ms;
     if (to->move != NULL && to->node_id[0] == '\0' && to->status->error[0] != '\0')
         m->refused_ms = l->world.now_ms;
+    if (from != NULL && to->move != NULL && to->slot < SLOTS_MAX && from->node_id[0] == '\0' &&
+        from->status->error[0] != '\0' && to->node_id[0] != '\0')
+        m->placed_ms[to->slot] = l->world.now_ms;
     if (from != NULL && is_up(from) && to->desired_state == TASK(SHUTDOWN))
         mix_check_stop(l, m, to);
 }

@@ -177,7 +177,9 @@ void mix_check_stop(struct life *l, const struct member *m, const Skep__Task *t)
                    m->follows->name);
     /* A node may have become free while the refusal and the stop were on their way. */
     const uint64_t ticks = MAX(2 * l->world.flight_ticks_max, 1U);
-    const bool refused = l->world.now_ms <= m->refused_ms + ticks * WORLD_TICK_MS;
+    /* A refusal is stored once, and holds until the successor gets a node. */
+    const bool refused = l->world.now_ms <= m->refused_ms + ticks * WORLD_TICK_MS ||
+                         (t->slot < SLOTS_MAX && life_may_predate(l, m->placed_ms[t->slot]));
 
     if (m->starts_first && !(drained && (s.overdue || refused || hosts_that_fit(l, m, t) == 0)))
         life_break(l, "U3 %s: task %.6s of %s stops before a successor serves",

@@ -391,6 +391,11 @@ TEST(a_take_back_returns_to_the_secret_that_a_paused_service_had)
     ck_assert_str_eq(mix_run(UINT64_C(13651936958959), NULL).broken, "");
 }
 
+TEST(a_successor_gets_a_node_while_the_drain_gives_up)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10020221884460098), NULL).broken, "");
+}
+
 TEST(an_update_overtakes_the_stop_of_a_failed_release)
 {
     ck_assert_str_eq(mix_run(94200060, NULL).broken, "");
