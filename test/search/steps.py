@@ -634,8 +634,9 @@ class Steps:
     def wipe(self, host):
         """Makes a new machine of a host that has left. It keeps the images, which a registry would supply."""
         self.lab('exec', host, 'ctl', 'swarm', 'leave', '--force')
+        # The agent goes on, and would write its hidden reserve again during the removal.
         self.lab('exec', host, 'sh', '-c', 'docker ps -aq | xargs -r docker rm -f; docker volume ls -q | '
-                 'xargs -r docker volume rm; rm -rf /var/lib/docker/skep-copies')
+                 'xargs -r docker volume rm; rm -rf /var/lib/docker/skep-copies/*')
 
     def forget(self, host):
         self.members, self.survival = [other for other in self.members if other != host], ''
