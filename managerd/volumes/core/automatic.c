@@ -264,6 +264,16 @@ static uint64_t failover_delay_ms(const struct plan *p)
                               longest_ns > 0 ? (uint64_t)(longest_ns / NS_PER_MS) : HOST_REBOOT_MS);
 }
 
+/* Returns the copy on which the policy rests, or NULL. A standby copy that has left the cluster
+ * says nothing about the age of the one that a failover would take instead. */
+static const Skep__VolumeCopy *policy_copy(const struct store *s, const Skep__Volume *v)
+{
+    const Skep__VolumeCopy *copy = volume_standby(v);
+
+    return copy != NULL && store_node(s, copy->host->node_id) == NULL ? volume_best_copy(s, v)
+                                                                      : copy;
+}
+
 /* Only an operator may give up more writes than the standby interval led them to expect. */
 static int check_recent(struct run *r, const struct plan *p, struct err *e)
 {
@@ -275,7 +285,7 @@ static int check_recent(struct run *r, const struct plan *p, struct err *e)
 
     for (size_t i = 0; i < p->volume_count; i++) {
         const Skep__Volume *v = p->volumes[i];
-        const Skep__VolumeCopy *copy = volume_standby(v);
+        const Skep__VolumeCopy *copy = policy_copy(r->env->store, v);
         int64_t age_ns = copy != NULL ? lost_at - copy->taken_at : INT64_MAX;
 
         if (!node_is_down(volume_awaited_node(r->env->store, v)))
@@ -295,21 +305,18 @@ static int check_recent(struct run *r, const struct plan *p, struct err *e)
     return 0;
 }
 
-/* The policy rests on the standby copies. A failover takes the best copies that the cluster has,
- * and without the standby copy's node these may be of any age, or be found only after the loss. */
+/* A failover takes the best copies that the cluster has. These may be found only after the loss, so
+ * a plan could not foresee a failover that depends on them. */
 static int check_standby_nodes(const struct plan *p, struct err *e)
 {
     const struct store *s = p->env->store;
 
     for (size_t i = 0; i < p->volume_count; i++) {
         const Skep__Volume *v = p->volumes[i];
-        const Skep__VolumeCopy *copy = volume_standby(v);
+        const Skep__VolumeCopy *copy = policy_copy(s, v);
 
-        if (copy == NULL || volume_may_stay_behind(s, v))
-            continue;
-        const Skep__Node *node = store_node(s, copy->host->node_id);
-
-        if (node == NULL || plan_check_target(p, node, &(struct err){ 0 }) < 0)
+        if (copy != NULL && !volume_may_stay_behind(s, v) &&
+            plan_check_target(p, store_node(s, copy->host->node_id), &(struct err){ 0 }) < 0)
             return volume_advise(s, v,
                                  err_set(e, ERR_PRECONDITION,
                                          "the standby copy of volume %.64s is on node %s, which "

@@ -159,8 +159,19 @@ TEST(a_standby_copy_that_has_left_the_cluster_vouches_for_no_older_one)
     world_node_remove(w, "n0");
     run_ms(200000);
     ck_assert_str_eq(volume("data")->holder->node_id, "n2");
-    contains(volume("data")->standby_error, "standby copy of volume data is on node n0");
+    contains(volume("data")->standby_error, "older than 3 standby intervals");
     follow_advice("copy on n1");
+    assert_runs_on("n1");
+}
+
+TEST(a_recent_copy_stands_in_for_a_standby_copy_that_has_left_the_cluster)
+{
+    create_db("volume_standby=300s" FAILOVER);
+    move_to("n2"); /* n0 has the standby copy now, and n1 an earlier one */
+    lose("n0");
+    lose("n2");
+    world_node_remove(w, "n0");
+    run_ms(200000);
     assert_runs_on("n1");
 }
 
