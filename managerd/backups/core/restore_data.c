@@ -6,6 +6,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/task.h"
 #include "common/text_list.h"
+#include "managerd/backups/core/backups.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/constraint.h"
@@ -62,7 +63,7 @@ static bool has_activated(const Skep__BackupStep *step, const struct backup_item
 static bool is_saved(const struct store *s, const Skep__BackupRecord *record,
                      const Skep__BackupRun *restore)
 {
-    bool has_later = false;
+    size_t later = 0;
 
     if (record == NULL || record->succeeded_at < restore->started_at)
         return false;
@@ -71,9 +72,9 @@ static bool is_saved(const struct store *s, const Skep__BackupRecord *record,
             continue;
         if (run->started_at == record->succeeded_at)
             return run->meta->version > restore->meta->version;
-        has_later |= run->meta->version > restore->meta->version;
+        later += run->meta->version > restore->meta->version;
     }
-    return has_later;
+    return later >= BACKUP_RUNS_KEPT; /* only these can have displaced the run of that backup */
 }
 
 const Skep__BackupSnapshot *restore_unsaved(const struct store *s, const struct backup_item *it)

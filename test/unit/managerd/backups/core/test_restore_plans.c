@@ -5,6 +5,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/level.h"
 #include "common/text_list.h"
+#include "managerd/backups/core/backups.h"
 #include "managerd/backups/core/former.h"
 #include "managerd/backups/core/import/recovery.h"
 #include "managerd/backups/core/internal.h"
@@ -463,8 +464,8 @@ TEST_LOOP(restored_data_cannot_be_removed_before_its_next_backup, 0, 2)
 }
 
 /* The last backup is dated after the restore. A recovery has brought its record, or else it ran
- * before the restore, and a later backup has failed. */
-TEST_LOOP(a_wrong_clock_does_not_make_restored_data_removable, 0, 2)
+ * before the restore. A later backup may have failed. */
+TEST_LOOP(a_wrong_clock_does_not_make_restored_data_removable, 0, 3)
 {
     begin_after_restore("", 7);
     if (_i == 1) {
@@ -473,10 +474,20 @@ TEST_LOOP(a_wrong_clock_does_not_make_restored_data_removable, 0, 2)
 
         restore->ended_at++;
         ck_assert_int_eq(fixture_update(&f, restore), 0);
-        add(MESSAGE_NEW(&f.arena, backup_run), "id=later started_at=9 ended_at=10 error=failed");
     }
+    if (_i > 0)
+        add(MESSAGE_NEW(&f.arena, backup_run), "id=later started_at=9 ended_at=10 error=failed");
     ck_assert_int_eq(check_removal("data"), -ERR_PRECONDITION);
     ck_assert_int_eq(check_removal("old"), -ERR_PRECONDITION);
+}
+
+TEST(restored_data_stays_saved_when_its_backup_run_is_forgotten)
+{
+    begin_after_restore("", 7);
+    for (int i = 0; i < BACKUP_RUNS_KEPT; i++)
+        add(MESSAGE_NEW(&f.arena, backup_run),
+            arena_printf(&f.arena, "id=later%d started_at=9 ended_at=10 error=failed", i));
+    ck_assert_int_eq(check_removal("data"), 0);
 }
 
 static void begin_after_junk(const char *volume)
