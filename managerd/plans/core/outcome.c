@@ -415,6 +415,8 @@ static bool is_rebalanced(const struct outcome *o, const Skep__PlanService *s,
 {
     struct store_iter it;
 
+    if (!rebalance_is_running(find(o, s->id)->before.service))
+        return false; /* the plan has started it, as by activating a node */
     for (const Skep__Task *next = store_slot_tasks(o->store, s->id, t->slot, &it);
          next != NULL && next->slot == t->slot; next = store_iter_next(&it)) {
         if (next->move != NULL && next->move->rebalancing != 0 && task_is_wanted(next) &&
