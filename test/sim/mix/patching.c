@@ -2,6 +2,7 @@
  * faults, and checks N1 to N3. This operator does not wait for the cluster to be well. */
 #include "common/model/host_shutdown.h"
 #include "common/model/node.h"
+#include "common/text.h"
 #include "managerd/model/patch_turn.h"
 #include "managerd/requests/core/requests.h"
 #include "managerd/volumes/core/plan.h"
@@ -107,6 +108,21 @@ void mix_patch_event(struct life *l, const struct store_event *ev)
         life_break(l, "N2: %s fails over during its host's reboot", volume_name(to));
 }
 
+/* The policy takes only a recent copy, and the next refresh may still be waiting after failures. */
+static void await_recent_copy(struct life *l)
+{
+    const int64_t recent_ns = 45 * TEXT_NS_PER_S; /* stays under a minute until the node is down */
+    const uint64_t end_ms = l->world.now_ms + 2 * (uint64_t)MOVER_RETRY_MS_MAX;
+
+    while (l->world.now_ms < end_ms) {
+        const Skep__VolumeCopy *copy = volume_standby(disks_claimed(l->disks, "shard1"));
+
+        if (copy == NULL || l->world.wall_ns - copy->taken_at <= recent_ns)
+            return;
+        world_run_ms(&l->world, 1000);
+    }
+}
+
 bool mix_patch_last(struct life *l)
 {
     const Skep__Volume *v = disks_claimed(l->disks, "shard1");
@@ -114,7 +130,8 @@ bool mix_patch_last(struct life *l)
     if (!l->patch.is_drawn || l->has_accident || life_is_broken(l) || v == NULL ||
         v->mirror_id[0] != '\0' || volume_standby(v) == NULL || roll(l, 3) != 0)
         return false;
-    const char *node = arena_strdup(&l->arena, v->holder->node_id);
+    await_recent_copy(l);
+    const char *node = arena_strdup(&l->arena, disks_claimed(l->disks, "shard1")->holder->node_id);
     const Skep__PatchTurn *turn = patch_turn_of(l->world.store);
 
     request(l, turn != NULL ? arena_strdup(&l->arena, turn->id) : "", node);
