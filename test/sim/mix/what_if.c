@@ -35,6 +35,8 @@ struct question {
     Skep__PlanResponse answer;
     store_event_fn *watch; /* the seed's own */
     bool spoiled;          /* something has happened that an answer assumes not to */
+    bool has_run;          /* a scheduled run has begun since the question, and has a node */
+    bool placed_after_run[DISKS_HOSTS][ROLES];
 };
 
 static struct question *playing; /* only in the copy */
@@ -101,12 +103,26 @@ static bool is_comparable(struct life *l, const char *lost)
     return restore_under_way(w->store) == NULL && !has_hidden_fault(l, lost);
 }
 
+static void note_placement(struct question *q, const Skep__Task *from, const Skep__Task *to)
+{
+    const struct member *m = life_member(q->life, to->service_id);
+
+    if (m == NULL || to->node_id[0] == '\0' || (from != NULL && from->node_id[0] != '\0'))
+        return;
+    if (life_spec_of(q->life, to)->schedule != NULL)
+        q->has_run |= store_task(q->before, to->id) == NULL;
+    else if (q->has_run)
+        q->placed_after_run[to->node_id[1] - '0'][m->role] = true;
+}
+
 static void on_event(void *ctx, const struct store_event *ev)
 {
     struct question *q = playing;
     const void *from = ev->before, *to = ev->after;
 
     q->watch(ctx, ev);
+    if (ev->kind == SKEP__KIND__KIND_TASK && to != NULL)
+        note_placement(q, from, to);
     if (from == NULL || to == NULL)
         return;
     if (ev->kind == SKEP__KIND__KIND_TASK)
@@ -156,6 +172,23 @@ static bool races_for_room(const struct question *q, const Skep__Service *s)
            state_of(s) != UPDATE(COMPLETED);
 }
 
+/* A plan assumes that "nothing else changes", but a scheduled run adds to its node's load. That can
+ * send a task to the node that the plan has for another, which an anti-affinity then keeps out. */
+static bool is_crowded_out(const struct question *q, const Skep__Service *s,
+                           const Skep__PlanTask *said)
+{
+    const struct member *m = life_member(q->life, s->id);
+
+    for (int i = 0; m != NULL && said->node_id[0] != '\0' && i < ROLES; i++) {
+        const struct member *other = &q->life->members[i];
+
+        if ((m->avoids == other || other->avoids == m) &&
+            q->placed_after_run[said->node_id[1] - '0'][i])
+            return true;
+    }
+    return false;
+}
+
 /* Only the first task of a cycle starts without the service that it follows. If a member is to have
  * no tasks, the order of scheduling decides which others start (docs/reference/updates.md). */
 static bool is_in_broken_cycle(const struct question *q, const Skep__Service *s)
@@ -192,7 +225,8 @@ static int check_service(const struct question *q, const Skep__Service *s, struc
         const Skep__PlanTask *t = said->tasks[i];
         const bool starts = t->waits[0] == '\0';
 
-        if (t->action != SKEP__PLAN_TASK__ACTION__STOP && has_successor(q, s->id, t) != starts)
+        if (t->action != SKEP__PLAN_TASK__ACTION__STOP && has_successor(q, s->id, t) != starts &&
+            !(starts && is_crowded_out(q, s, t)))
             return err_set(e, ERR_INTERNAL, "L1 %s: what-if has said of %s.%" PRIu64 ": %s",
                            starts ? "waits" : "starts", name, t->slot,
                            starts ? "it moves" : t->waits);

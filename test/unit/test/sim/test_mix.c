@@ -380,6 +380,11 @@ TEST(what_if_names_no_move_of_a_rebalancing)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10044481671220090), NULL).broken, "");
 }
 
+TEST(a_scheduled_run_begins_at_the_moment_of_a_loss)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10019506562280142), NULL).broken, "");
+}
+
 TEST(a_rollback_without_replicas_proves_no_migration)
 {
     ck_assert_str_eq(mix_run_releases(94100315, NULL).broken, "");
