@@ -352,6 +352,7 @@ static int deploy_service(struct up *u, Skep__ServiceSpec *spec, struct err *e)
           compose_has_given_up(there, &u->tasks)))
         return 0;
     (void)fprintf(c->out, "Starting service %s\n", service_name(now));
+    u->removed_or_started = true;
     /* The managers have made an update of the unchanged spec, so a start would be a second attempt.
      */
     if (there->run_state == SKEP__RUN_STATE__RUN_ACTIVE && service_may_exit(now->spec) &&
@@ -367,6 +368,8 @@ int up_services(struct up *u, struct err *e)
     bool acts = !client_is_dry(u->project.ctl->client);
     int rc = handle_orphans(u, e);
 
+    u->removed_or_started =
+        flags_bool(u->project.ctl->flags, "remove-orphans") && orphans_of(u).count > 0;
     if (u->no_start)
         u->deployment.first_state = SKEP__RUN_STATE__RUN_STOPPED;
     if (rc == 0 && acts)

@@ -21,6 +21,7 @@ struct up {
     struct strings named;        /* the services on the command line */
     struct objects nodes, tasks; /* from before the deployment */
     struct strings replaced;     /* services whose tasks up_services() has started anew */
+    bool removed_or_started;     /* up_services() has done that to a service */
     struct objects services;     /* those that up_services() has deployed, dependencies first */
 };
 

@@ -25,6 +25,7 @@ enum {
     LOOK_MS = 250,
     SETTLE_MS = 1000,     /* a new task without a health check must stay up this long */
     STALL_MS = 10 * 1000, /* without any progress, in addition to the services' own delays */
+    CHECK_MS = 30 * 1000, /* the engine's default for a health check's interval and timeout */
     REASON_BYTES = 400,
 };
 
@@ -49,6 +50,7 @@ struct watched {
     struct verdict verdict; /* this, `task` and `now` are valid during one look */
     const Skep__Service *now;
     uint64_t running_ms; /* since when it runs; 0: it does not */
+    uint64_t recheck_ms; /* until then, its being unhealthy may be a verdict from before its cure */
     char said[REASON_BYTES];
 };
 
@@ -197,7 +199,7 @@ static void weigh_service(const struct waiter *w, struct watched *x, const struc
                (x->phase == PHASE_UNHEALTHY || (x->phase == PHASE_RUNNING && o->verify))) {
         x->phase = PHASE_STARTING;
     } else if (x->phase == PHASE_UNHEALTHY && (o->verify || x->must_be_healthy || x->edited)) {
-        x->phase = PHASE_FAILED;
+        x->phase = client_now_ms(w->c->client) < x->recheck_ms ? PHASE_STARTING : PHASE_FAILED;
     }
 }
 
@@ -583,6 +585,16 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
     return rc == 0 && attached ? print_logs(w, e) : rc;
 }
 
+/* Returns the time in which a health check under way ends, and the next one passes and is reported.
+ * Only agents know the settings of an image's check. */
+static uint64_t further_check_ms(const Skep__HealthConfig *h)
+{
+    int64_t interval_ms = h != NULL && h->interval > 0 ? h->interval / TEXT_NS_PER_MS : CHECK_MS;
+    int64_t timeout_ms = h != NULL && h->timeout > 0 ? h->timeout / TEXT_NS_PER_MS : CHECK_MS;
+
+    return (uint64_t)(timeout_ms + interval_ms) + STALL_MS;
+}
+
 int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code, struct err *e)
 {
     struct waiter w = { .c = c, .o = o, .timeout.kill_ms = o->kill_ms, .calm_since = UINT64_MAX };
@@ -610,6 +622,8 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
                            goal_is_required(o->services, s, SKEP__DEPENDENCY__CONDITION__COMPLETED);
         x->must_be_healthy = strings_has(&o->must_be_healthy, service_name(s)) ||
                              goal_is_required(o->services, s, SKEP__DEPENDENCY__CONDITION__HEALTHY);
+        if (strings_has(&o->rechecked, service_name(s)))
+            x->recheck_ms = w.progress_ms + further_check_ms(s->spec->task->container->healthcheck);
         x->told_of_volume = ties_anonymous_path(s->spec, s) != NULL;
         if (u != NULL && s->update_status != NULL)
             w.stall_ms = MAX(w.stall_ms,

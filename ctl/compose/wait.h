@@ -12,11 +12,14 @@ struct wait_options {
     struct strings must_complete;   /* names of services, besides those that others wait for */
     struct strings must_be_healthy;
     struct strings edited; /* these have new files, and are judged as in an update */
-    bool only_starts;      /* the command is `start` or `restart` */
-    bool scales;           /* the command is `scale` */
-    bool shows_routes;     /* see addresses.h */
-    bool verify;           /* updates must complete */
-    uint64_t timeout_s;    /* 0: none */
+    /* The command has changed other services, which may cure these. If one of these is unhealthy,
+     * it fails only after the time of a further check. */
+    struct strings rechecked;
+    bool only_starts;   /* the command is `start` or `restart` */
+    bool scales;        /* the command is `scale` */
+    bool shows_routes;  /* see addresses.h */
+    bool verify;        /* updates must complete */
+    uint64_t timeout_s; /* 0: none */
     /* If set, it is called after each look at the services. Its error ends the wait. */
     int (*on_look)(void *ctx, bool started, struct err *e);
     void *ctx;

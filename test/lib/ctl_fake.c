@@ -223,13 +223,15 @@ static bool fake_file(struct fake *k, const struct client_wire *w, struct client
     return true;
 }
 
-/* Nothing ever changes, for as long as the client is ready to wait. */
+/* Tells of no event, for as long as the client is ready to wait. */
 static void fake_watch(struct fake *k, const Skep__WatchRequest *r, struct client_flight *f)
 {
     Skep__WatchResponse out = SKEP__WATCH_RESPONSE__INIT;
 
     k->now_ms += r->wait_ms;
     out.version = 1;
+    out.resync = k->changed;
+    k->changed = false;
     answer(f, &out.base);
 }
 

@@ -31,6 +31,7 @@ struct fake {
     const char *joining;            /* INFO says that this host is no manager yet, and why */
     const Skep__InfoResponse *info; /* the answer to INFO; NULL: one about two managers */
     bool no_watch;                  /* WATCH is refused */
+    bool changed;                   /* the next WATCH has the client list the objects again */
     int conflicts;                  /* refuse that many updates with CONFLICT */
     int leaderless;                 /* refuse that many calls with NOT_LEADER */
     char *harm;                     /* plans list it, and all changes are refused as unconfirmed */

@@ -239,13 +239,18 @@ static int await(struct ctl *c, struct up *u, int *ret_status, struct err *e)
                               .until_any_ends = flags_bool(c->flags, "abort-on-container-exit"),
                               .until_any_fails = flags_bool(c->flags, "abort-on-container-failure"),
                               .until_this_ends = awaited[0] != '\0' ? awaited : NULL };
+    struct strings unchanged = { 0 };
 
     for (size_t i = 0; i < u->services.count; i++) {
         const Skep__Service *s = u->services.items[i]->service;
 
         if (seed_replaced(&u->storage, s->spec))
             strings_add(&c->arena, &o.edited, service_name(s));
+        else if (!strings_has(&u->replaced, service_name(s)))
+            strings_add(&c->arena, &unchanged, service_name(s));
     }
+    if (u->removed_or_started || unchanged.count < u->services.count)
+        o.rechecked = unchanged;
     if (u->taking.phase != TAKE_OVER_BEGUN)
         client_catch_interrupt(c->client, false);
     int rc = compose_read_timeout(c, &o.kill_ms, e);

@@ -360,6 +360,73 @@ TEST_LOOP(up_watches_a_new_task_for_a_second_unless_it_was_checked, 0, 2)
     fake_deinit(&k);
 }
 
+struct patient {
+    struct fake *k;
+    Skep__TaskStatus *status;
+    uint64_t cured_ms;
+};
+
+static int cure_in_time(void *ctx, bool started, struct err *e)
+{
+    const struct patient *p = ctx;
+
+    (void)started, (void)e;
+    if (p->k->now_ms >= p->cured_ms) {
+        p->status->state = S(RUNNING);
+        p->status->unhealthy = p->status->unready = false;
+        p->k->changed = true;
+    }
+    return 0;
+}
+
+static const struct {
+    int64_t interval_s, timeout_s;
+    uint64_t cured_s;
+    bool rechecked;
+    enum outcome outcome;
+} cures[] = {
+    { 0, 0, 60, true, OUTCOME_CONVERGED }, { 120, 40, 160, true, OUTCOME_CONVERGED },
+    { 0, 0, 90, true, OUTCOME_FAILED },    { 1, 1, 30, true, OUTCOME_FAILED },
+    { 0, 0, 1, false, OUTCOME_FAILED },
+};
+
+TEST_LOOP(a_service_that_the_command_may_have_cured_gets_one_further_check, 0, ARRAY_LEN(cures))
+{
+    const struct situation s = { WITH(AS_SERVER, 1, UNHEALTHY) };
+    struct fake k = { .now_ms = 1 };
+    struct situation_objects *o = situation_build(&k.arena, &s);
+    struct patient p = { &k, o->tasks[0]->status, cures[_i].cured_s * 1000 };
+    const struct objects services = { .count = 1, .items = &o->all[ARRAY_LEN(o->nodes)] };
+    struct wait_options options = { .services = &services,
+                                    .since = SITUATION_BEFORE,
+                                    .verify = true,
+                                    .timeout_s = 600,
+                                    .on_look = cure_in_time,
+                                    .ctx = &p };
+    Skep__HealthConfig check = SKEP__HEALTH_CONFIG__INIT;
+    FILE *out = tmpfile();
+    struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
+    struct err e = { 0 };
+    int exit_code = 0;
+
+    check.interval = cures[_i].interval_s * TEXT_NS_PER_S;
+    check.timeout = cures[_i].timeout_s * TEXT_NS_PER_S;
+    o->service->spec->task->container->healthcheck = check.interval > 0 ? &check : NULL;
+    if (cures[_i].rechecked)
+        strings_add(&k.arena, &options.rechecked, "web");
+    for (size_t i = 0; i < o->count; i++)
+        k.objects[k.object_count++] = o->all[i];
+    int rc = wait_started(&c, &options, &exit_code, &e);
+
+    ck_assert_msg(c.report.outcome == cures[_i].outcome, "%s", e.message);
+    ck_assert_int_eq(rc < 0, cures[_i].outcome == OUTCOME_FAILED);
+    ck_assert(rc == 0 || strstr(e.message, "cannot start: unhealthy") != NULL);
+    (void)fclose(out);
+    client_close(c.client);
+    arena_deinit(&c.arena);
+    fake_deinit(&k);
+}
+
 TEST(a_new_placement_is_awaited_until_the_update_ends)
 {
     CLEANUP_ARENA struct arena a = { 0 };
