@@ -196,6 +196,16 @@ static bool has_other_source(const Skep__BackupSnapshot *before, const Skep__Bac
     return !same(before->source, s->source);
 }
 
+/* The data of an earlier backup may have come back, as when its disk is mounted again. If a restore
+ * has continued it elsewhere since, it is outdated, and must not push out those later backups. */
+static const Skep__BackupSnapshot *find_returned(const struct identifier *d,
+                                                 const Skep__BackupSnapshot *s)
+{
+    const Skep__BackupSnapshot *own = newest(d, s, SAME_SOURCE);
+
+    return own != NULL && same(newest(d, own, SAME_IDENTITY)->source, own->source) ? own : NULL;
+}
+
 /* A folder is disposable once its last writer is removed. What that has written must not expire. */
 static bool has_lost_writer(const Skep__BackupSnapshot *before, const Skep__BackupSnapshot *s)
 {
@@ -248,9 +258,8 @@ static const Skep__BackupSnapshot *identify(struct arena *a, const struct identi
 
     if (before != NULL && s->source[0] == '\0') /* only the next backup sees the new source */
         s->sent_at = before->sent_at;
-    /* The data of an earlier backup may have come back, as when its disk is mounted again. */
     if (before == NULL || (!s->item->disposable && has_other_source(before, s)))
-        base = newest(d, s, SAME_SOURCE);
+        base = find_returned(d, s);
     else if (s->source[0] == '\0')
         s->source = before->source;
     bool continues =

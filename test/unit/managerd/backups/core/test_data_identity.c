@@ -97,6 +97,30 @@ TEST(a_restore_continues_the_identity)
     ck_assert_str_eq(back_up(shelf_item("db", "copy", BIG)), first);
 }
 
+/* Another host has kept the original. The task may have had an empty volume in between. */
+TEST_LOOP(an_original_that_returns_after_its_restored_copy_is_other_data, 0, 2)
+{
+    const char *first = back_up(mounted("db", "m1"));
+    Skep__BackupSnapshot *restored = backup_former_of(&shelf.arena, shelf_catalog()->snapshots[0]);
+    Skep__BackupSnapshot *s = mounted("db", "copy");
+
+    restored->item = s->item;
+    s->restore_id = restored->restore_id = restored->source = s->source;
+    shelf_upload(SHELF_ITEMS(s));
+    LIST_ADD(&shelf.arena, shelf.job->n_snapshots, shelf.job->snapshots, restored);
+    shelf_complete();
+    ck_assert_str_eq(back_up(mounted("db", "copy")), first);
+    if (_i == 1)
+        (void)back_up(shelf_item("db", "empty", 0));
+    const char *second = back_up(mounted("db", "m1"));
+
+    ck_assert_str_ne(second, first);
+    ck_assert_str_eq(former(), _i == 0 ? "run-0003:db." : "");
+    ck_assert_str_eq(back_up(mounted("db", "m1")), second);
+    shelf_prune("last=1", SHELF_NAMES("db"));
+    ck_assert_ptr_nonnull(shelf_find("run-0003:db."));
+}
+
 TEST_LOOP(restored_data_under_another_name_continues_only_if_it_is_used, 0, 2)
 {
     const char *first = back_up(mounted("old", "m1"));
