@@ -383,7 +383,11 @@ static void update_record(struct recorder *r, const Skep__Volume *old)
         store_changes(r, old, &v);
         return;
     }
-    if (volume_host_is_back(r->env->store, v.holder, r->node, listed != NULL)) {
+    /* A listed volume that has its own record may be the successor of an unclaimed one. */
+    bool has_data = listed != NULL &&
+                    (v.n_claims > 0 || !volume_on_node(r->env->store, listed->name, r->node->id));
+
+    if (volume_host_is_back(r->env->store, v.holder, r->node, has_data)) {
         if (strcmp(v.seen_on, v.holder->node_id) == 0)
             v.seen_on = r->node->id;
         v.holder = &r->host;

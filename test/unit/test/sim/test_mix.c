@@ -91,6 +91,11 @@ TEST(a_policy_does_not_fail_over_past_a_drained_standby_host)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10078920920760060), NULL).broken, "");
 }
 
+TEST(a_released_volume_stays_with_its_removed_node)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10014149555180109), NULL).broken, "");
+}
+
 TEST(a_patched_host_is_lost_after_failed_refreshes)
 {
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10055512800000015), NULL).broken, "");

@@ -19,6 +19,32 @@ TEST(a_node_cannot_take_over_the_volumes_of_its_neighbour)
     ck_assert_str_eq(volume("data")->holder->node_id, "n0");
 }
 
+TEST(a_released_volume_is_not_taken_for_its_successor_on_a_new_host_of_the_same_name)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    const struct id old = id_from_str(volume("data")->id);
+    const struct id identity = id_from_str(volume_mark_of(volume("data")).identity);
+    const char *standby = standby_node(); /* its copy keeps the released volume's record */
+
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        world_node_availability(w, nodes[i], PAUSE);
+    lose(standby);
+    world_node_remove(w, standby);
+    accident_lose_disk(d, "n0");
+    accident_join_again(d, "n0", true);
+    run_ms(20 * 1000);
+    contains(waiting_for("db"), "ctl volume release data@n0");
+    accident_follow_advice(d, waiting_for("db"));
+    run_ms(60 * 1000);
+    ck_assert_str_eq(volume("data")->holder->node_id, disks_node(d, "n0"));
+    const Skep__Volume *released = volume_on_node(w->store, "data", "n0");
+
+    ck_assert_ptr_nonnull(released);
+    ck_assert_str_eq(released->id, old.s);
+    ck_assert_str_eq(volume_mark_of(released).identity, identity.s);
+}
+
 TEST(a_released_volume_does_not_block_a_failover)
 {
     Skep__VolumeReleaseRequest release = SKEP__VOLUME_RELEASE_REQUEST__INIT;
