@@ -108,6 +108,9 @@ class Checkout:
         path.write_text(f'ALTER TABLE {self.app["migrations"]["table"]} {sql};\n')
         return path
 
+    def has_migration(self, sql: str) -> bool:
+        return any(sql in path.read_text() for path in self.folder.rglob('*_change.sql'))
+
     def clone(self, folder, behind=0):
         commit, files = list(self.commits.items())[max(0, len(self.commits) - 1 - behind)]
         shutil.rmtree(folder, ignore_errors=True)

@@ -13,6 +13,7 @@ from project import GOOD
 from visitors import SITE, TEAM, in_background
 
 PROVIDER_RETURN_S = 10
+FAILING_SQL = 'DROP COLUMN misspelled'
 
 
 class Steps:
@@ -81,7 +82,8 @@ class Steps:
             self.built = files
         files = files.with_image_of(self.built)
         words = ['compose', 'up', '-d', *options]
-        is_plain = files.defect == '' and files.column == former.column and not self.before_correction
+        is_plain = (files.defect == '' and files.column == former.column and not self.before_correction
+                    and not checkout.has_migration(FAILING_SQL))  # An older checkout may have it again.
         is_seamless = is_plain and (self.app['seamless'] or self.lets_wait(files))
         # A plan assumes that a build gives a new image.
         if seconds or '--build' in options and files.version == built.version:
@@ -145,7 +147,7 @@ class Steps:
         number, column = next(self.numbers), self.main.files.column
         path = self.main.add_migration(number, {
             'add': f'ADD COLUMN note{number} text', 'rename': f'RENAME COLUMN {column} TO text{number}',
-            'failing': 'DROP COLUMN misspelled'}[kind])
+            'failing': FAILING_SQL}[kind])
         if kind == 'failing':
             self.before_correction.append(path.unlink)
         self.do_release(*words, column=f'text{number}' if kind == 'rename' else column)
