@@ -297,10 +297,8 @@ static struct sim_backup_job *start_job(struct sim_backups *b, const struct disk
     struct sim_backup_job *j = ARENA_NEW(&b->arena, struct sim_backup_job);
 
     j->job = (Skep__BackupJob *)message_clone_arena(&b->arena, &job->base);
-    if (job->step->action == BACKUP_ACTION(COMPLETE)) {
-        const struct store *s = b->disks->world->store;
-
-        backups_describe(&b->arena, s, j->job, !recovery_is_failed_attempt(s));
+    if (job->step->action == BACKUP_ACTION(COMPLETE) || job->step->action == BACKUP_ACTION(PRUNE)) {
+        recovery_prepare_job(&b->arena, b->disks->world->store, j->job);
         j->job = (Skep__BackupJob *)message_clone_arena(&b->arena, &j->job->base);
     }
     skep__backup_job_status__init(&j->status);

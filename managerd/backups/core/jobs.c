@@ -8,7 +8,6 @@
 #include "common/text.h"
 #include "common/text_list.h"
 #include "common/utf8.h"
-#include "managerd/backups/core/import/recovery.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/model/lag.h"
 #include "managerd/model/mirrors.h"
@@ -331,9 +330,6 @@ static void fill_for_leader(struct arena *a, const struct store *s, const Skep__
                 LIST_ADD(a, job->n_paths, job->paths, h->entries[i]->backup_id);
         }
     }
-    /* The next recovery passes over a failed attempt's backups, and needs its source instead. */
-    if (job->step->action == ACTION(PRUNE) && recovery_is_failed_attempt(s))
-        LIST_ADD(a, job->n_paths, job->paths, recovery_attempted_backup(s));
     job->manifest = MESSAGE_NEW(a, backup_manifest);
     job->manifest->claim = backup_claim_of(a, s);
     job->manifest->run_id = run->id;

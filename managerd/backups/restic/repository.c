@@ -204,8 +204,7 @@ static void provide_job(struct repository *r, const struct store *store, const S
     struct operation *op = operation_new(job->access, operation_do_job, NULL, NULL);
     Skep__BackupJob *whole = (Skep__BackupJob *)message_clone_arena(&a, &job->base);
 
-    if (job->step->action == SKEP__BACKUP_STEP__ACTION__COMPLETE)
-        backups_describe(&a, store, whole, !recovery_is_failed_attempt(store));
+    recovery_prepare_job(&a, store, whole);
     op->job = (Skep__BackupJob *)message_clone_arena(&op->arena, &whole->base);
     op->cache = r->cache;
     if (job->step->action == SKEP__BACKUP_STEP__ACTION__UPLOAD)

@@ -3,6 +3,7 @@
 
 #include "common/text_list.h"
 #include "common/text_match.h"
+#include "managerd/backups/core/backups.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
@@ -249,9 +250,14 @@ bool recovery_is_failed_attempt(const struct store *s)
     return has_service(s, "", true);
 }
 
-char *recovery_attempted_backup(const struct store *s)
+void recovery_prepare_job(struct arena *a, const struct store *s, Skep__BackupJob *job)
 {
-    return recovery_import_step(last_run(s, ""))->snapshot->run_id;
+    if (job->step->action == SKEP__BACKUP_STEP__ACTION__COMPLETE)
+        backups_describe(a, s, job, !recovery_is_failed_attempt(s));
+    /* The next recovery passes over a failed attempt's backups, and needs its source instead. */
+    if (job->step->action == SKEP__BACKUP_STEP__ACTION__PRUNE && recovery_is_failed_attempt(s))
+        restore_list_add(a, &job->paths, &job->n_paths,
+                         recovery_import_step(last_run(s, ""))->snapshot->run_id);
 }
 
 bool recovery_state_fits(const struct store *former, const struct recovery_source *source)

@@ -66,7 +66,14 @@ TEST_LOOP(a_failed_attempt_is_passed_over_until_it_is_used, 0, 4)
     back_up(NULL);
     recover_fully("orders");
     ck_assert(is_passed_over());
-    ck_assert_str_eq(recovery_attempted_backup(now->s), "first");
+    CLEANUP_ARENA struct arena scratch = { 0 };
+    Skep__BackupJob *prune = MESSAGE_NEW(&scratch, backup_job);
+
+    prune->step = MESSAGE_NEW(&scratch, backup_step);
+    prune->step->action = SKEP__BACKUP_STEP__ACTION__PRUNE;
+    recovery_prepare_job(&scratch, now->s, prune);
+    ck_assert_uint_eq(prune->n_paths, 1);
+    ck_assert_str_eq(prune->paths[0], "first");
     if (_i == 0)
         request->run_id = (char *)"first";
     else if (_i == 1)
