@@ -109,9 +109,13 @@ static void look_at_rollback(const struct release_look *l, struct findings *x)
     const bool is_broken = l->watch->broke_former && l->release->n_failed_routes == 0 &&
                            l->release->state == RELEASE(TAKEN_BACK) && after.failed > 0 &&
                            after.failed == after.requests;
+    /* A total outage needs no margin, for which there may be no room, if the old tasks can explain
+     * the earlier failures. Otherwise an outside provider would bring back a bad release. */
+    const bool is_down = l->watch->was_under_way && l->release->state == RELEASE(TAKEN_BACK) &&
+                         recent_has_risen(before, after) && release_return_serves_nothing(l);
 
-    x->facts.worse =
-        x->facts.requests == REQUESTS_FAILING && (is_broken || recent_is_worse(before, after));
+    x->facts.worse = x->facts.requests == REQUESTS_FAILING &&
+                     (is_broken || is_down || recent_is_worse(before, after));
 }
 
 static struct findings gather(const struct release_look *l)
@@ -273,6 +277,7 @@ static void take_step(const struct release_look *l, const struct findings *x,
         break;
     case STEP_TAKE_BACK:
         give_reason(l, x);
+        w->was_under_way = w->step_ms == l->env->now_ms;
         release_take_back(l, tx);
         break;
     case STEP_RETURNED:

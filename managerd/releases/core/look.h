@@ -19,6 +19,7 @@ struct release_watch {
     uint64_t trial_ms;    /* when the latest trial began */
     size_t tried_count;   /* services on trial at the last look */
     bool broke_former;    /* old tasks failed in a release with a migration */
+    bool was_under_way;   /* the update had not ended when its rollback began */
     struct release_watch *next;
 };
 
@@ -133,6 +134,8 @@ enum release_trial release_trial_requests(const struct release_look *l);
 struct recent_count release_latest_requests(const struct release_look *l, uint64_t from_ms);
 /* Counts those of the former version, once its clients have had time to connect again. */
 struct recent_count release_requests_after(const struct release_look *l);
+/* Tells whether the former version has served no request since the end of the rollback. */
+bool release_return_serves_nothing(const struct release_look *l);
 /* Gives the verdict when the watch is over. Returns false if a site still fails after its repair.
  */
 bool release_sum_up(const struct release_look *l);

@@ -238,6 +238,17 @@ struct recent_count release_requests_after(const struct release_look *l)
                                                           : (struct recent_count){ 0 };
 }
 
+bool release_return_serves_nothing(const struct release_look *l)
+{
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        const struct recent_count all = recent_since(v->recent, l->watch->step_ms);
+
+        if (all.failed < all.requests)
+            return false;
+    }
+    return true;
+}
+
 bool release_sum_up(const struct release_look *l)
 {
     Skep__Release *r = l->release;

@@ -109,7 +109,7 @@ bool recent_goes_on(const struct recent *r, uint32_t baseline_ppm, uint64_t from
     return true;
 }
 
-bool recent_is_worse(struct recent_count before, struct recent_count after)
+bool recent_has_risen(struct recent_count before, struct recent_count after)
 {
     if (before.requests == 0 || after.failed < FAILURES_MIN)
         return false;
@@ -117,9 +117,18 @@ bool recent_is_worse(struct recent_count before, struct recent_count after)
     const double was = (double)before.failed / n, is = (double)after.failed / m;
     const double both = (double)(before.failed + after.failed) / (n + m);
 
-    return is > MIN(limit_of((uint32_t)(was * PPM)), was + (double)MARGIN_PPM_MAX / PPM) &&
-           (is - was) * (is - was) >=
-               DEVIATIONS_APART * DEVIATIONS_APART * both * (1 - both) * (1 / n + 1 / m);
+    return is > was && (is - was) * (is - was) >= DEVIATIONS_APART * DEVIATIONS_APART * both *
+                                                      (1 - both) * (1 / n + 1 / m);
+}
+
+bool recent_is_worse(struct recent_count before, struct recent_count after)
+{
+    if (!recent_has_risen(before, after))
+        return false;
+    const double was = (double)before.failed / (double)before.requests;
+
+    return (double)after.failed / (double)after.requests >
+           MIN(limit_of((uint32_t)(was * PPM)), was + (double)MARGIN_PPM_MAX / PPM);
 }
 
 static struct recent_count rise_before(const struct recent *r, size_t first, uint32_t baseline_ppm,

@@ -35,8 +35,10 @@ bool recent_goes_on(const struct recent *r, uint32_t baseline_ppm, uint64_t from
 uint32_t recent_baseline_ppm(const struct recent *r, uint64_t now_ms);
 /* Tells whether more requests have failed than the baseline and its margin allow. */
 bool recent_exceeds(struct recent_count count, uint32_t baseline_ppm);
-/* Tells whether `after` is worse than `before` by that margin, or by 20 percentage points, and
- * by more than chance explains. Without requests on either side, it is not. */
+/* Tells whether a larger share of `after` has failed than of `before`, by more than chance
+ * explains. Without requests on either side, it has not. */
+bool recent_has_risen(struct recent_count before, struct recent_count after);
+/* Tells whether the share has also risen by the baseline's margin, or by 20 percentage points. */
 bool recent_is_worse(struct recent_count before, struct recent_count after);
 /* Returns the longest run of requests up to now that exceeds it by more than chance explains. It is
  * empty if there is none since from_ms. */

@@ -390,6 +390,11 @@ TEST(a_scheduled_run_begins_at_the_moment_of_a_loss)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10019506562280142), NULL).broken, "");
 }
 
+TEST(a_busy_site_gets_its_release_back_if_the_former_version_serves_nothing)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10075461497740034), NULL).broken, "");
+}
+
 TEST(a_rollback_without_replicas_proves_no_migration)
 {
     ck_assert_str_eq(mix_run_releases(94100315, NULL).broken, "");

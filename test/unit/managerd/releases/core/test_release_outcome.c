@@ -160,6 +160,39 @@ TEST(an_early_served_request_does_not_keep_a_version_that_a_migration_has_broken
     has_image("web", "slow-20:2");
 }
 
+/* A busy site serves a tenth of its requests with the release, until its rollback begins. */
+static void roll_back_at_a_tenth(bool under_way)
+{
+    per_second = 50;
+    send("web", "web:2", under_way ? WEB " update.delay=60s update.parallelism=1" : WEB);
+    visit(15);
+    noise_percent = 90;
+    await_rollback();
+    ck_assert_uint_gt(10 * release()->failed_before, 8 * release()->requests_before);
+    noise_percent = 0;
+}
+
+TEST(a_release_that_served_little_returns_if_the_former_version_serves_nothing)
+{
+    roll_back_at_a_tenth(true);
+    broken = "web:1";
+    for (int i = 0; i < 100 && release()->rollback == ROLLBACK(RETURNING); i++)
+        visit(1);
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNDONE));
+    has_image("web", "web:2");
+}
+
+/* It begins just after the rollback, or during that of a release that has replaced all tasks. */
+TEST_LOOP(a_provider_s_outage_does_not_bring_back_a_release_that_served_little, 0, 2)
+{
+    roll_back_at_a_tenth(_i == 0);
+    visit(_i == 0 ? 3 : 0);
+    noise_percent = 100;
+    ends_as(RELEASE(TAKEN_BACK), "requests");
+    ck_assert_int_eq(release()->rollback, ROLLBACK(UNPROVEN));
+    has_image("web", "web:1");
+}
+
 /* A second passes, in which b.test gets four requests. */
 static void visit_both(bool second_fails)
 {
