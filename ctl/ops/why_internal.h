@@ -54,6 +54,7 @@ struct why_answer {
     const char *verdict; /* of the check that gave the status; NULL while all is well */
     const char *cause; /* of the tasks that have failed, which their check gives in full; or NULL */
     const char *caveat;                /* qualifies the headline of a service that works, or NULL */
+    const char *failing;               /* says that most requests to a route fail, or is NULL */
     const Skep__Problem *worst, *next; /* of the leader's problems that concern it; may be NULL */
     const Skep__Problem *unheard;      /* says that its tasks may run without their agent */
     bool is_faulty, mirror_has_problem;

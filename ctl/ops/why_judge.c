@@ -333,6 +333,8 @@ static void add_requests(struct why_answer *w)
 
         if (r->n_causes == 0)
             continue;
+        if (r->mostly && w->failing == NULL)
+            w->failing = r->summary;
         json_t *details = why_add(w, "Requests", fails ? WHY_FAILED : WHY_NOTE, r->summary);
 
         for (size_t k = 0; k < MIN(r->n_causes, (size_t)WHY_DETAILS_MAX); k++)
@@ -546,6 +548,10 @@ static const char *headline(struct why_answer *w, const struct why_slots *slots)
 
     if (w->unheard != NULL)
         return arena_printf(w->a, "%s has a problem: it %s", who, w->unheard->summary);
+    /* The failures are too few for a problem, and may be a scanner's, so the status stays. */
+    if (w->status <= WHY_OK && w->failing != NULL && !is_doubtful)
+        return arena_printf(w->a, "%s may have a problem: %s, but %s", who, good_news(w, slots),
+                            w->failing);
     if (w->status <= WHY_OK && caveat != NULL)
         return arena_printf(w->a, "%s %s: %s, but %s", who,
                             is_doubtful ? "may have a problem" : "works", good_news(w, slots),

@@ -632,6 +632,19 @@ TEST(a_failing_hook_is_named_beside_the_records_that_wait_for_it)
     expect("waiting", "[\"unpaid\"]");
 }
 
+TEST(a_service_is_not_said_to_work_while_most_of_a_few_requests_fail)
+{
+    Skep__RouteTrafficResponse *list = MESSAGE_NEW(&fx.arena, route_traffic_response);
+
+    (void)add_task(1, S(RUNNING), "");
+    spec_set_all(&list->base, &fx.arena, "routes[0].causes[0]=500 routes[0].mostly=true");
+    list->routes[0]->summary = (char *)"3 of the last 4 requests failed";
+    facts.traffic = list;
+    expect("ok", "web may have a problem: 1 task runs, but 3 of the last 4 requests failed");
+    list->routes[0]->mostly = false;
+    expect("ok", "web works: 1 task runs");
+}
+
 TEST(a_published_port_needs_no_proxy_on_the_holder)
 {
     Skep__ProblemListResponse *list = MESSAGE_NEW(&fx.arena, problem_list_response);

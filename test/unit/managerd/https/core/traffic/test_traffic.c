@@ -249,6 +249,22 @@ TEST_LOOP(three_failures_in_a_row_count_if_they_last, 0, 2)
     ck_assert_int_eq(traffic_may_fail(&traffic, "s1"), _i);
 }
 
+/* The proxy does not see that the messages in the WebSocket fail too. */
+TEST(an_accepted_websocket_ends_an_outage_but_most_requests_still_fail)
+{
+    (void)load(1, 5, 0, BY_TASK(500));
+    for (unsigned i = 0; i < 3; i++) {
+        pass(8);
+        send_from("n1", 1, BY_TASK(500));
+    }
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
+    pass(8);
+    send_from("n1", 1, BY_TASK(101));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
+    ck_assert(finding()->mostly);
+    HAS(finding()->summary, "3 of the last 4 requests");
+}
+
 TEST(refusals_and_a_handful_of_failures_are_no_problem)
 {
     send_from("n1", 9, BY_TASK(500));
