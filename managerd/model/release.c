@@ -28,12 +28,9 @@ static const Skep__Revision *last_completed(const struct store *s, const Skep__S
     const Skep__History *h = revisions_of_service(s, service->id);
 
     for (size_t i = h != NULL ? h->n_entries : 0; i-- > 0;) {
-        const Skep__HistoryMember *m =
-            h->entries[i]->n_members > 0 ? h->entries[i]->members[0] : NULL;
-
-        if (m == NULL || (m->outcome != SKEP__OUTCOME__OUTCOME_COMPLETED &&
-                          m->outcome != SKEP__OUTCOME__OUTCOME_APPLIED))
+        if (!revisions_has_completed(h->entries[i]))
             continue;
+        const Skep__HistoryMember *m = h->entries[i]->members[0];
         const Skep__Revision *r = store_revision(s, service->id, m->spec_version);
         if (r != NULL && m->spec_version <= version_max &&
             (like == NULL || release_same_tasks(r->spec, like)))

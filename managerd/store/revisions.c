@@ -121,6 +121,13 @@ const Skep__History *revisions_assemble(const struct store *s, const char *stack
     return h;
 }
 
+bool revisions_has_completed(const Skep__HistoryEntry *entry)
+{
+    return entry->n_members > 0 &&
+           (entry->members[0]->outcome == SKEP__OUTCOME__OUTCOME_COMPLETED ||
+            entry->members[0]->outcome == SKEP__OUTCOME__OUTCOME_APPLIED);
+}
+
 /* A rollback without data serves a later revision's data, so it does not stand for `number`. */
 const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t number)
 {
@@ -257,16 +264,20 @@ static Skep__HistoryEntry *append(struct recording *r, Skep__History *h,
     return entry;
 }
 
-/* Keeps the last entries and the last releases. Returns whether it has dropped any. */
-static bool trim(Skep__History *h)
+/* Keeps the last entries and the last releases. `keeps_proven` adds the last one that completed
+ * before the latest release, which may still fail. Returns whether it has dropped any. */
+static bool trim(Skep__History *h, bool keeps_proven)
 {
     size_t first = h->n_entries, releases = 0;
 
     for (size_t i = h->n_entries; i-- > 0;) {
         Skep__HistoryEntry *entry = h->entries[i];
+        const bool is_proven = keeps_proven && releases > 0 && revisions_has_completed(entry);
 
+        keeps_proven &= !is_proven;
         releases += !entry->scaling;
-        if (h->n_entries - i <= REVISIONS_KEPT || (!entry->scaling && releases <= REVISIONS_KEPT))
+        if (is_proven || h->n_entries - i <= REVISIONS_KEPT ||
+            (!entry->scaling && releases <= REVISIONS_KEPT))
             h->entries[--first] = entry;
     }
     h->entries += first;
@@ -465,7 +476,7 @@ static void record_service(struct recording *r, const Skep__Service *before,
     r->added->scaling = scaling;
     if (scaling)
         share_outcome(r, h);
-    (void)trim(h);
+    (void)trim(h, level_of_cluster(s) >= LEVEL_8);
     save(r, h);
 }
 
@@ -622,7 +633,7 @@ static void record_stack(struct recording *r, const char *stack, const char *ser
     save(r, part);
     if (leaves && !has_services(s, h))
         h->n_entries = 0;
-    if (h->n_entries == 0 || trim(h))
+    if (h->n_entries == 0 || trim(h, false))
         trim_parts(r, h);
     save(r, h);
 }

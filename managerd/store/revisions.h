@@ -23,6 +23,8 @@ const char *revisions_stack_name(const Skep__ServiceSpec *spec);
 bool revisions_same_spec(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* Also ignores forced updates. */
 bool revisions_same_unforced(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
+/* Tells whether a service's revision has completed, or has needed no rolling update. */
+bool revisions_has_completed(const Skep__HistoryEntry *entry);
 /* Returns the release whose backup has the data that a stack's revision last served, or NULL. */
 const Skep__HistoryEntry *revisions_backup_of(const Skep__History *h, uint64_t number);
 /* A release has several revisions if another change interrupts it, or the judge repeats it. */

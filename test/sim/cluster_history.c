@@ -83,7 +83,7 @@ static const struct history_digest *kept(const struct history_track *t, uint64_t
         if (t->releases[i].number == number)
             return &t->releases[i];
     }
-    return NULL;
+    return t->proven.number == number ? &t->proven : NULL;
 }
 
 static void note(struct history_track *t, struct history_digest now, bool joined, bool scales)
@@ -102,6 +102,22 @@ static void note(struct history_track *t, struct history_digest now, bool joined
         *release = now;
     else if (!scales || before.unscaled != now.unscaled || before.whole == now.whole)
         t->releases[t->release_count++ % REVISIONS_KEPT] = now;
+}
+
+/* A service also keeps the last revision that completed before its latest release
+ * (docs/reference/updates.md). Only a later one takes its place. */
+static void note_proven(struct history_track *t, const struct history_track *before,
+                        const Skep__History *h)
+{
+    const uint64_t release =
+        t->releases[(t->release_count + REVISIONS_KEPT - 1) % REVISIONS_KEPT].number;
+
+    for (size_t i = 0; i < h->n_entries && h->entries[i]->number < release; i++) {
+        const struct history_digest *d = kept(before, h->entries[i]->number);
+
+        if (d != NULL && d->number > t->proven.number && revisions_has_completed(h->entries[i]))
+            t->proven = *d;
+    }
 }
 
 static uint64_t digest_of_entry(const struct store *s, const Skep__HistoryEntry *entry)
@@ -131,10 +147,12 @@ static int follow(struct history_track *t, const struct store *s, const Skep__Hi
     bool joined =
         h->stack[0] != '\0' && last->number == t->number &&
         (last->batch != 0 || last->cause == SKEP__HISTORY_ENTRY__CAUSE__AUTOMATIC_ROLLBACK);
-
+    const struct history_track before = *t;
     size_t at = 0;
 
     note(t, now, joined, level_of_cluster(s) >= LEVEL_5);
+    if (h->stack[0] == '\0' && level_of_cluster(s) >= LEVEL_8)
+        note_proven(t, &before, h);
     for (uint64_t number = 1; number <= t->number; number++) {
         const struct history_digest *d = kept(t, number);
 

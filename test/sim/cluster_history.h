@@ -18,7 +18,8 @@ struct history_track {
     struct history_digest recent[REVISIONS_KEPT]; /* by number */
     struct history_digest releases[REVISIONS_KEPT];
     size_t release_count;
-    bool repeats; /* the next revision may equal the latest */
+    struct history_digest proven; /* the last that completed before the latest release */
+    bool repeats;                 /* the next revision may equal the latest */
 };
 
 struct history_model {

@@ -58,15 +58,8 @@ static const Skep__ServiceSpec *version_instead(const struct release_look *l,
 {
     const struct store *s = l->env->store;
     const Skep__Revision *r = release_completed_by(s, now, l->release->since_version);
-    bool proven = release_has_completed(s, now, then);
 
-    /* Many unfinished updates push that version out of the history, but it stays the previous spec.
-     */
-    if (r == NULL && now->previous_spec_version <= l->release->since_version) {
-        r = store_revision(s, now->id, now->previous_spec_version);
-        proven = r == NULL || way_back_same_version(then, r->spec);
-    }
-    if (r == NULL || r->spec->mode_case != then->mode_case || proven ||
+    if (r == NULL || r->spec->mode_case != then->mode_case || release_has_completed(s, now, then) ||
         revisions_same_unforced(now->spec, then) || !release_can_run(s, r->spec) ||
         way_back_data_path(then) != NULL || way_back_written_path(s, now, r->spec, 0) != NULL)
         return NULL;

@@ -268,6 +268,21 @@ TEST(a_removed_service_is_forgotten_with_its_last_revision)
     ck_assert_uint_eq(store_count(w.store, SKEP__KIND__KIND_REVISION), REVISIONS_KEPT);
 }
 
+/* Managers of 0.6.0 drop it, and all managers must store the same. */
+TEST_LOOP(a_service_keeps_its_last_completed_revision_from_level_8, LEVEL_7, LEVEL_8 + 1)
+{
+    world_deinit(&w);
+    world_init(&w, 1);
+    world_raise_level(&w, (uint32_t)_i);
+    for (int i = 1; i <= REVISIONS_KEPT + 3; i++)
+        deploy(0, "web", arena_printf(&arena, "task.container.image=nginx:%d", i));
+    const Skep__History *h = revisions_of_service(w.store, world_service(&w, "web")->id);
+
+    ck_assert_uint_eq(h->n_entries, _i == LEVEL_8 ? REVISIONS_KEPT + 1 : REVISIONS_KEPT);
+    ck_assert_uint_eq(h->entries[0]->number, _i == LEVEL_8 ? 1 : 4);
+    ck_assert_uint_eq(revisions_of_stack(w.store, "app")->n_entries, REVISIONS_KEPT);
+}
+
 static void update_all(int services, int from, int to)
 {
     for (int round = from; round < to; round++) {

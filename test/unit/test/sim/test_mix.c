@@ -494,6 +494,11 @@ TEST(a_drain_waits_for_a_replica_that_can_leave_an_unfit_host)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10076422816040117), NULL).broken, "");
 }
 
+TEST(a_take_back_finds_the_last_completed_revision_after_ten_unfinished_ones)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10023346606180062), NULL).broken, "");
+}
+
 TEST(no_older_copy_is_advised_while_the_host_of_a_newer_one_is_only_disconnected)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(10010555419760131), NULL).broken, "");
