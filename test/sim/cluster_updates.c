@@ -37,7 +37,10 @@ int cluster_rules_canary(const struct world *w, const struct store_event *ev, st
     if (s == NULL || s->update_status == NULL || !s->update_status->canary_pending ||
         t->spec_version != s->meta->spec_version)
         return 0;
-    if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED && !release_can_run(w->store, s->previous_spec))
+    const Skep__Revision *proven = release_proven(w->store, s);
+
+    if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
+        !release_can_run(w->store, proven != NULL ? proven->spec : s->previous_spec))
         return 0; /* the operator has destroyed what the proven version needs */
     for (const Skep__Task *o = store_service_tasks(w->store, s->id, &it); o != NULL;
          o = store_iter_next(&it)) {

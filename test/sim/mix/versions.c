@@ -95,8 +95,11 @@ static void note_outcome(struct member *m, const Skep__Service *from, const Skep
     /* An update that has no slot beyond its canaries needs no promotion. */
     if (state_of(to) == UPDATE(COMPLETED) && v->all_canaries)
         v->canaries = 0;
-    if (state_of(to) == UPDATE(COMPLETED) || state_of(to) == UPDATE(ROLLBACK_COMPLETED))
-        v->proven |= v->canaries == 0 && !v->failed;
+    if (state_of(to) != UPDATE(COMPLETED) && state_of(to) != UPDATE(ROLLBACK_COMPLETED))
+        return;
+    v->proven |= v->canaries == 0 && !v->failed;
+    if (v->proven)
+        m->last_proven = v;
 }
 
 void mix_versions_service(struct life *l, struct member *m, const Skep__Service *from,
@@ -106,7 +109,10 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
     struct version *v = version_of(m, to->spec);
     bool had_failed = from != NULL && version_of(m, from->spec)->failed;
 
-    v->proven |= from == NULL; /* there is nothing better than the first version */
+    if (from == NULL) { /* there is nothing better than the first version */
+        v->proven = true;
+        m->last_proven = v;
+    }
     if (l->intent != BY_LEADER)
         note_command(l, m, to, m->version_count > known);
     else if (from != NULL)
@@ -173,11 +179,12 @@ static void check_gain(struct life *l, struct member *m, const Skep__Task *t,
     if ((reached & place_of(t)) != 0)
         return; /* a version is restarted in the slots that its update has reached */
     const Skep__Service *s = life_service(l, m);
+    const struct version *previous = version_of(m, s->previous_spec);
 
     /* A new replica cannot get the proven version if its secret is destroyed, nor in a protected
      * stack if it has a volume or is a migration (docs/reference/updates.md, "Rolling updates"). */
     if (t->cause == SKEP__TASK_CAUSE__CAUSE_CREATED &&
-        lacks_secret(l, version_of(m, s->previous_spec)))
+        lacks_secret(l, previous != NULL && previous->proven ? previous : m->last_proven))
         return;
     if (v->failed && !((m->has_volume || m->role == MIGRATE) && l->releases.judge != NULL))
         life_break(l, "U1 failed: a failed version of %s gains task %.6s", m->name, t->id);

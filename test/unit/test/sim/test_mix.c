@@ -499,6 +499,11 @@ TEST(a_take_back_finds_the_last_completed_revision_after_ten_unfinished_ones)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10023346606180062), NULL).broken, "");
 }
 
+TEST(a_new_replica_gets_the_current_version_once_the_last_proven_secret_is_removed)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10038762487620073), NULL).broken, "");
+}
+
 TEST(no_older_copy_is_advised_while_the_host_of_a_newer_one_is_only_disconnected)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(10010555419760131), NULL).broken, "");
