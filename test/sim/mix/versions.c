@@ -141,14 +141,18 @@ void mix_versions_service(struct life *l, struct member *m, const Skep__Service 
 
 /* Tells whether the new task t directly follows o: o is given up in the same transaction, or is
  * the last that ran in a slot that has been empty since. A failed task also starts again when its
- * dependency is then missed (docs/reference/services.md, "After a drain, a reboot, ..."). */
+ * dependency is then missed (docs/reference/services.md, "After a drain, a reboot, ..."). While the
+ * move of o is on its way, the scheduler may stop o to make room (docs/reference/mirrors.md). */
 static bool succeeds(const struct life *l, const struct member *m, const Skep__Task *t,
                      const Skep__Task *o)
 {
     struct store_iter it;
 
-    if (t->cause != SKEP__TASK_CAUSE__CAUSE_CREATED)
-        return o->meta->version == t->meta->version;
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_CREATED && o->meta->version == t->meta->version)
+        return true;
+    if (t->cause != SKEP__TASK_CAUSE__CAUSE_CREATED &&
+        (t->move == NULL || strcmp(t->move->from_task_id, o->id) != 0))
+        return false;
     for (const Skep__Task *x = life_tasks(l, m, &it); x != NULL; x = store_iter_next(&it)) {
         if (place_of(x) == place_of(o) && x->attempt > o->attempt && x->running_at != 0 &&
             x->desired_state < TASK(REMOVE))
