@@ -392,13 +392,26 @@ static bool has_kept_data(const struct life *l, const Skep__Mirror *m)
     return false;
 }
 
+/* "The replaced host keeps its copy until the new one is current" (docs/reference/mirrors.md),
+ * which no copy of a lost mirror becomes. */
+static bool keeps_replaced_copy(const struct life *l, const Skep__Mirror *m, unsigned host)
+{
+    return mirrors_is_lost(l->world.store, m) &&
+           mirror_former_side_on(m, disks_node(l->disks, life_host(host))) != NULL &&
+           drbd_block(l->mirror.drbd, host, m->id) != NULL;
+}
+
 static size_t count_disks(const struct life *l, unsigned host)
 {
     const char *node = disks_node(l->disks, life_host(host));
     size_t disks = drbd_disk_count(l->mirror.drbd, host), sides = 0;
 
-    for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;)
-        sides += mirror_side_on(m, node) != NULL;
+    for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
+        if (mirror_side_on(m, node) != NULL)
+            sides++;
+        else if (keeps_replaced_copy(l, m, host))
+            disks--;
+    }
     /* "A host that was removed with `--force`, or while it was down, keeps its copies"
      * (docs/how-to/rescue-a-mirror.md). After a restore, "a mirror's disk that the backup does not
      * know can stay on its host unused" (docs/limits.md). */

@@ -509,6 +509,11 @@ TEST(a_move_keeps_the_version_of_a_task_that_has_just_made_room)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10055971025300178), NULL).broken, "");
 }
 
+TEST(a_lost_mirror_keeps_its_replaced_copies)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10055349217240145), NULL).broken, "");
+}
+
 TEST(no_older_copy_is_advised_while_the_host_of_a_newer_one_is_only_disconnected)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(10010555419760131), NULL).broken, "");
