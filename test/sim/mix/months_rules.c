@@ -155,6 +155,29 @@ static bool was_backed_up_before(const struct site *s, const struct sim_snapshot
     return false;
 }
 
+static bool same_volume(const struct sim_snapshot *x, const struct sim_snapshot *y)
+{
+    return strcmp(x->content.identity.s, y->content.identity.s) == 0;
+}
+
+/* Other data "includes an original that returns after its restored copy was backed up"
+ * (docs/reference/backups.md). The two have one origin, but a restore gives a volume a new mark. */
+static bool is_outdated_original(const struct site *s, const struct sim_snapshot *known,
+                                 const struct sim_snapshot *added)
+{
+    const int datum = note_of(added)->datum;
+
+    if (months_data[datum].kind != IN_VOLUME || same_volume(known, added) ||
+        known != site_newest(s, datum, s->m->moment - 1))
+        return false;
+    for (const struct sim_snapshot *x = known->older; x != NULL; x = x->older) {
+        if (origin_of(x) == origin_of(added) && same_volume(x, added) && x->counts &&
+            site_sees(s, x))
+            return true;
+    }
+    return false;
+}
+
 static void follow_data(struct site *s, struct watch *w, const struct sim_snapshot *added)
 {
     const struct sim_snapshot *known = w->known;
@@ -178,6 +201,11 @@ static void follow_data(struct site *s, struct watch *w, const struct sim_snapsh
         w->must_warn = known->content.payload.bytes == FULL_BYTES &&
                        strcmp(name_of(known), name_of(added)) == 0 &&
                        !was_backed_up_before(s, added);
+    } else if (is_outdated_original(s, known, added)) {
+        if (w->changes++ == 0)
+            w->lost_origin = origin_of(known);
+        w->must_warn = known->content.payload.bytes == FULL_BYTES &&
+                       strcmp(name_of(known), name_of(added)) == 0;
     }
 }
 

@@ -514,6 +514,11 @@ TEST(a_lost_mirror_keeps_its_replaced_copies)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10055349217240145), NULL).broken, "");
 }
 
+TEST(an_original_that_returns_after_its_restored_copy_is_a_problem)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10020296900020173), NULL).broken, "");
+}
+
 TEST(no_older_copy_is_advised_while_the_host_of_a_newer_one_is_only_disconnected)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(10010555419760131), NULL).broken, "");
