@@ -215,8 +215,12 @@ void disk_mirrors_on_event(struct disks *d, const struct store_event *ev)
 {
     if (d->drbd != NULL && ev->kind == SKEP__KIND__KIND_NODE && ev->after != NULL)
         follow_agent(d, disks_host(d, object_id(ev->after)));
-    if (d->drbd != NULL && ev->kind == SKEP__KIND__KIND_MIRROR && ev->after == NULL)
-        drbd_note_removal(d->drbd, object_id(ev->before));
+    if (d->drbd != NULL && ev->kind == SKEP__KIND__KIND_MIRROR && ev->before != NULL) {
+        const Skep__Mirror *m = (const Skep__Mirror *)ev->after;
+
+        if (m == NULL || (m->removing && !m->formatted))
+            drbd_note_removal(d->drbd, object_id(ev->before), m == NULL);
+    }
 }
 
 void disk_mirrors_power_off(struct disks *d, struct disk_host *h)

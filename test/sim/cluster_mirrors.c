@@ -258,18 +258,20 @@ void drbd_wipe(struct drbd *d, size_t host)
     mirror_agent_forget(d, k);
 }
 
-void drbd_note_removal(struct drbd *d, const char *mirror_id)
+void drbd_note_removal(struct drbd *d, const char *mirror_id, bool has_ended)
 {
-    truth_of(d, mirror_id)->removed = true;
+    truth_of(d, mirror_id)->removing = true;
+    truth_of(d, mirror_id)->removed |= has_ended;
 }
 
-bool drbd_delete_leftover(struct drbd *d, size_t host, const char *mirror_id)
+bool drbd_delete_leftover(struct drbd *d, size_t host, const char *mirror_id, bool is_lost)
 {
     bool found = false;
 
     EACH_DISK(k, &d->hosts[host])
     {
-        if (strcmp(k->mirror.s, mirror_id) != 0 || !truth_of(d, mirror_id)->removed)
+        if (strcmp(k->mirror.s, mirror_id) != 0 ||
+            !(is_lost ? truth_of(d, mirror_id)->removing : truth_of(d, mirror_id)->removed))
             continue;
         clear(&d->hosts[host].history);
         mirror_agent_forget(d, k);

@@ -58,10 +58,11 @@ void drbd_set_link(struct drbd *d, size_t host, bool works);
 void drbd_lose_disks(struct drbd *d, size_t host);
 /* Loses the stored assignments too. */
 void drbd_wipe(struct drbd *d, size_t host);
-/* Notes that the managers have removed the mirror. Restored ones may not know that. */
-void drbd_note_removal(struct drbd *d, const char *mirror_id);
-/* Deletes the host's folder of such a mirror by hand. Returns whether there was one. */
-bool drbd_delete_leftover(struct drbd *d, size_t host, const char *mirror_id);
+/* Notes that the managers have begun or ended the mirror's removal. Restored ones may not know. */
+void drbd_note_removal(struct drbd *d, const char *mirror_id, bool has_ended);
+/* Deletes the host's folder of a removed mirror by hand. Returns whether there was one. Once the
+ * mirror `is_lost`, a removal that has only begun is enough. */
+bool drbd_delete_leftover(struct drbd *d, size_t host, const char *mirror_id, bool is_lost);
 /* Returns a block that the caller may change behind DRBD's back, or NULL without such a disk. */
 struct sim_block *drbd_block(struct drbd *d, size_t host, const char *mirror_id);
 /* Makes the host keep its mirrors mounted whatever it is told, or ends that. */

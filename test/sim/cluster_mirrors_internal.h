@@ -89,6 +89,7 @@ struct truth {
     uint64_t write; /* the last that was acknowledged */
     bool excused;   /* a documented limit was met, so the rules no longer hold */
     bool forked;    /* restored managers go on with a copy that an operator had given up */
+    bool removing;  /* some managers have told its hosts to delete it */
     bool removed;   /* some managers have removed its record */
 };
 

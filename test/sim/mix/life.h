@@ -58,8 +58,8 @@ struct member {
     struct version versions[VERSIONS_MAX];
     size_t version_count;
     const struct version *last_proven; /* the last whose update or rollback has completed */
-    uint64_t accepts[RELEASES_MAX]; /* the releases of `needs` that each release may start on */
-    uint64_t worked;                /* the releases that have run, or completed if they must */
+    uint64_t accepts[RELEASES_MAX];    /* the releases of `needs` that each release may start on */
+    uint64_t worked;                   /* the releases that have run, or completed if they must */
     bool failed_before_rotation, was_rolled_back;
     /* placement.c: a bit for each host, as of the previous transaction */
     uint32_t hosts;

@@ -289,12 +289,13 @@ static bool delete_leftovers(struct life *l, const char *mirror_id)
 {
     const Skep__Mirror *m = mirrors_get(l->world.store, mirror_id);
     const bool waits = m != NULL && m->in_doubt;
+    const bool is_lost = waits && mirrors_is_lost(l->world.store, m);
     bool found = false;
 
     for (unsigned i = 0; waits && i < DISKS_HOSTS; i++) {
         const char *node = disks_node(l->disks, life_host(i));
 
-        if (!drbd_delete_leftover(l->mirror.drbd, i, mirror_id))
+        if (!drbd_delete_leftover(l->mirror.drbd, i, mirror_id, is_lost))
             continue;
         life_tell(l, "delete the leftover disk on %s, and reboot it", node);
         l->disturbed_ms = l->world.now_ms;
@@ -319,6 +320,23 @@ static void give_up_host(struct life *l, const char *mirror_id)
     accident_join_again(l->disks, host, false);
 }
 
+static bool status_names_leftover(struct life *l, const Skep__Mirror *m)
+{
+    const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
+    const struct problem_facts facts = { .store = l->world.store,
+                                         .now_ns = l->world.wall_ns,
+                                         .health = &health };
+    struct problems all = { 0 };
+    bool found = false;
+
+    problems_check(&all, &facts);
+    for (size_t i = 0; i < all.list->n_open; i++)
+        found |= strcmp(all.list->open[i]->id, m->id) == 0 &&
+                 strstr(all.list->open[i]->detail, "delete its leftover disk") != NULL;
+    problems_deinit(&all);
+    return found;
+}
+
 void mix_mirror_follow_advice(struct life *l)
 {
     for (const Skep__Mirror *m = NULL; (m = next_mirror(l, m)) != NULL;) {
@@ -327,6 +345,9 @@ void mix_mirror_follow_advice(struct life *l)
         const bool went_back = active != NULL && active->went_back != NULL;
         const bool has_no_copy = active != NULL && m->formatted && !m->in_doubt && !active->whole;
 
+        if (m->in_doubt && mirrors_is_lost(l->world.store, m) && status_names_leftover(l, m) &&
+            delete_leftovers(l, id_from_str(m->id).s))
+            return; /* the store has changed */
         if ((on.count == 0 && !went_back && !has_no_copy &&
              !mirrors_may_hide_data(l->world.store, m)) ||
             safety_of(l->world.store, m) != MIRROR_UNAVAILABLE)

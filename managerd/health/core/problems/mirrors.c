@@ -335,12 +335,15 @@ static bool find_in_former(struct scan *s, const Skep__Mirror *m)
 
     if (left.count > 0 && mirrors_retired_suffix(m) == NULL)
         return false;
-    scan_report(s, PROBLEM_MIRROR_FORMER, "was lost, and is no longer used",
-                "It stays for the data that was left on it, until %s",
-                left.count == 0
-                    ? "'ctl volume prune'"
-                    : arena_printf(s->arena, "'ctl volume rm --force %s' and 'ctl volume prune'",
-                                   left.items[0]->id));
+    Skep__Problem *p = scan_report(
+        s, PROBLEM_MIRROR_FORMER, "was lost, and is no longer used",
+        "It stays for the data that was left on it, until %s",
+        left.count == 0
+            ? "'ctl volume prune'"
+            : arena_printf(s->arena, "'ctl volume rm --force %s' and 'ctl volume prune'",
+                           left.items[0]->id));
+
+    explain_leftover(s, p, m);
     return true;
 }
 

@@ -524,6 +524,12 @@ TEST(no_older_copy_is_advised_while_the_host_of_a_newer_one_is_only_disconnected
     ck_assert_str_eq(mix_run_releases(UINT64_C(10010555419760131), NULL).broken, "");
 }
 
+TEST(status_says_how_to_end_a_deleted_mirror_whose_disk_is_not_attached)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10077419112000030), NULL).broken, "");
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10008101302620033), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -315,6 +315,7 @@ static const struct {
       "Every current copy has gone back" },
     { { .mirror = "sides[1].node_id=gone" }, "m2 was removed. It gets a second copy when" },
     { { .mirror = "used_bytes=1000" }, "is full: It has 0B free" },
+    { { .mirror = LOST " in_doubt=true sides[0].whole=false" }, "delete its leftover disk" },
     { { .node = BUSY, .service = "spec.endpoint.ports[0].published_port=4782" },
       "service web; 4782/tcp is Skep's own" },
     { { .health = FAULT "PORT_CLOSED nodes[0].task_faults[0].protocol=PROTOCOL_UDP" },
