@@ -286,27 +286,44 @@ static void replace_revision(struct store *s, struct entry *e, const Skep__Revis
         version_get(group_get(s, false, to->service_id), to->spec_version)->revision = e;
 }
 
-/* Counts the revisions that a history names, or ceases to name. */
-static void count_history(struct store *s, const Skep__History *h, bool adds)
+static bool names_same_revisions(const Skep__HistoryEntry *a, const Skep__HistoryEntry *b)
 {
-    for (size_t i = 0; h != NULL && i < h->n_entries; i++) {
-        for (size_t k = 0; k < h->entries[i]->n_members; k++) {
-            const Skep__HistoryMember *m = h->entries[i]->members[k];
-            struct spec_version *v =
-                version_get(group_get(s, false, m->service_id), m->spec_version);
+    bool same = a->n_members == b->n_members;
 
-            if (adds)
-                v->history_count++;
-            else if (--v->history_count == 0)
-                index_touch(s, v);
-        }
+    for (size_t k = 0; same && k < a->n_members; k++)
+        same = a->members[k]->spec_version == b->members[k]->spec_version &&
+               strcmp(a->members[k]->service_id, b->members[k]->service_id) == 0;
+    return same;
+}
+
+/* Counts the revisions that an entry of a history names, or ceases to name. */
+static void count_entry(struct store *s, const Skep__HistoryEntry *entry, bool adds)
+{
+    for (size_t k = 0; k < entry->n_members; k++) {
+        const Skep__HistoryMember *m = entry->members[k];
+        struct spec_version *v = version_get(group_get(s, false, m->service_id), m->spec_version);
+
+        if (adds)
+            v->history_count++;
+        else if (--v->history_count == 0)
+            index_touch(s, v);
     }
 }
 
+/* Each update of a service rewrites its history but keeps most entries, so those are skipped. */
 static void replace_history(struct store *s, const Skep__History *from, const Skep__History *to)
 {
-    count_history(s, to, true);
-    count_history(s, from, false);
+    const size_t count = to != NULL ? to->n_entries : 0;
+    size_t kept = 0;
+
+    for (size_t i = 0; from != NULL && i < from->n_entries; i++) {
+        if (kept < count && names_same_revisions(from->entries[i], to->entries[kept]))
+            kept++;
+        else
+            count_entry(s, from->entries[i], false);
+    }
+    for (size_t i = kept; i < count; i++)
+        count_entry(s, to->entries[i], true);
 }
 
 /* ---- names ---- */
