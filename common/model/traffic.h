@@ -9,7 +9,13 @@
 #include "proto/traffic.pb-c.h"
 
 /* A status of 100 to 599 has its first digit as its class. */
-enum { TRAFFIC_ABORTED = 0, TRAFFIC_REFUSED = 4, TRAFFIC_FAILED = 5, TRAFFIC_CLASSES };
+enum {
+    TRAFFIC_ABORTED = 0,
+    TRAFFIC_UPGRADED = 1,
+    TRAFFIC_REFUSED = 4,
+    TRAFFIC_FAILED = 5,
+    TRAFFIC_CLASSES
+};
 
 /* A status of 500 or more has a ProxyReason as its cause, which is NONE if the task sent it. */
 enum { TRAFFIC_CAUSES = PROXY_REASON(PROXY_FAILED) + 1 };

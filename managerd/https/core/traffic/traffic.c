@@ -262,19 +262,21 @@ static void excuse(struct outcomes *o, const struct service_traffic *service,
         outcomes_excuse_tasks(o);
 }
 
-static void extend_outage(struct outage *outage, const struct outcomes *o,
+/* The proxy does not see whether the messages of a WebSocket fail, so one that a task has accepted
+ * proves less than an answer does. */
+static void extend_outage(struct outage *outage, const struct outcomes *o, uint64_t websockets,
                           const Skep__RouteCounts *m, uint64_t now_ms)
 {
     const uint64_t last_ms = now_ms - MIN((uint64_t)m->failure_age_ms, now_ms);
 
-    if (o->served > 0) {
+    outcomes_add(&outage->seen, o);
+    if (o->served > websockets || outage->seen.served >= outcomes_failed(&outage->seen)) {
         *outage = (struct outage){ 0 };
     } else if (outcomes_failed(o) > 0) {
         if (outage->last_ms == 0)
             outage->since_ms = last_ms - MIN((uint64_t)m->failure_span_ms, last_ms);
         outage->last_ms = MAX(outage->last_ms, last_ms);
         outage->lacks_task = outcomes_lack_task(o);
-        outcomes_add(&outage->seen, o);
     }
 }
 
@@ -378,7 +380,7 @@ uint32_t traffic_take(struct traffic *t, const struct store *s, const char *node
             t->observer(t->observer_ctx, m);
         if (r->traffic == NULL)
             r->traffic = xcalloc(1, sizeof(*r->traffic));
-        extend_outage(&r->traffic->outage, &o, m, now_ms);
+        extend_outage(&r->traffic->outage, &o, c.statuses[TRAFFIC_UPGRADED], m, now_ms);
         excuse(&o, service, m->failure_age_ms, now_ms);
         if (is_judged(s, m->service_id) || outage_is_long(&r->traffic->outage))
             least_ms = PAUSE_MS_JUDGED;

@@ -250,7 +250,7 @@ TEST_LOOP(three_failures_in_a_row_count_if_they_last, 0, 2)
 }
 
 /* The proxy does not see that the messages in the WebSocket fail too. */
-TEST(an_accepted_websocket_ends_an_outage_but_most_requests_still_fail)
+TEST(accepted_websockets_end_an_outage_only_as_half_of_its_requests)
 {
     (void)load(1, 5, 0, BY_TASK(500));
     for (unsigned i = 0; i < 3; i++) {
@@ -260,9 +260,11 @@ TEST(an_accepted_websocket_ends_an_outage_but_most_requests_still_fail)
     ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
     pass(8);
     send_from("n1", 1, BY_TASK(101));
-    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
     ck_assert(finding()->mostly);
     HAS(finding()->summary, "3 of the last 4 requests");
+    send_from("n1", 2, BY_TASK(101));
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(FINE));
 }
 
 TEST(refusals_and_a_handful_of_failures_are_no_problem)
