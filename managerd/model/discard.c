@@ -63,6 +63,7 @@ void discard_supersede_copy(Skep__VolumeCopy *c)
 {
     if (c->role == ROLE(SUPERSEDED))
         return;
+    c->absent |= c->role == ROLE(INCOMING); /* until its host lists it as complete */
     c->role = ROLE(SUPERSEDED);
     c->removing &= c->named;
     c->spared_until = 0;
@@ -90,16 +91,23 @@ static bool is_earlier_state(const Skep__Volume *v, const Skep__VolumeCopy *c)
            (c->identity[0] == '\0' || strcmp(c->identity, own.identity) == 0);
 }
 
+/* `absent` alone does not tell, because the copy's disk may have been mounted again. What a restore
+ * has fetched has its own id as its identity, and is in the repository. */
+static bool is_blank(const struct store *s, const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    if (c->role == ROLE(INCOMING))
+        return !volume_has_existed(v) && !discard_is_last_resort(s, v);
+    return c->absent && strcmp(c->identity, c->id) == 0;
+}
+
 enum discard_verdict discard_judge_copy(const struct core_env *env, const Skep__Volume *v,
                                         const Skep__VolumeCopy *c, enum discard_proof proof,
                                         Skep__VolumeStep *step)
 {
-    const bool incoming = c->role == ROLE(INCOMING);
-    const bool blank = incoming ? v->n_claims == 0 || !volume_has_existed(v) : c->absent;
     const enum discard_verdict verdict = judge((struct facts){
-        .holds = blank      ? HOLDS_NOTHING
-                 : incoming ? HOLDS_PART
-                            : HOLDS_ALL,
+        .holds = is_blank(env->store, v, c)  ? HOLDS_NOTHING
+                 : c->role == ROLE(INCOMING) ? HOLDS_PART
+                                             : HOLDS_ALL,
         .named = is_named(env->store, v, c),
         .last_resort = discard_is_last_resort(env->store, v),
         .proof = proof,

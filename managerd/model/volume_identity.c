@@ -112,21 +112,35 @@ Skep__VolumeCopy *volume_supersede(const struct core_env *env, struct arena *a, 
     return copy;
 }
 
+/* Any pass may have completed unnoticed, and each asks the holder for a later generation first. So
+ * a copy's recorded time counts only if no generation beyond the kept one was asked for. */
+void volume_go_on_with(const struct store *s, struct arena *a, Skep__Volume *v,
+                       const Skep__VolumeCopy *kept)
+{
+    const bool all = kept == NULL || kept->generation < volume_generation_max(v);
+
+    volume_edit_copies(a, v);
+    for (size_t i = 0; i < v->n_copies; i++) {
+        Skep__VolumeCopy *c = v->copies[i];
+
+        /* Below level 5, the record of an unfinished copy could not say that it is absent. */
+        if (c->role == ROLE(INCOMING) ? level_of_cluster(s) >= LEVEL_5
+                                      : all || c->taken_at > kept->taken_at)
+            discard_supersede_copy(c);
+    }
+}
+
 void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volume *v,
                         const Skep__Volume *from)
 {
-    for (size_t i = 0; i < from->n_copies; i++) {
-        /* After a restore of the managers, two records can list one copy. */
-        if (volume_copy_get(v, from->copies[i]->id) != NULL)
-            continue;
-        Skep__VolumeCopy *c = volume_add_copy(env, a, v, from->copies[i]->host);
+    Skep__Volume former = *from;
 
-        *c = *from->copies[i];
-        discard_supersede_copy(c);
-        if (from->copies[i]->role == ROLE(INCOMING)) {
-            c->absent = true;
-            discard_copy(c);
-        }
+    volume_cancel_refresh(a, &former);
+    volume_go_on_with(env->store, a, &former, NULL);
+    for (size_t i = 0; i < former.n_copies; i++) {
+        /* After a restore of the managers, two records can list one copy. */
+        if (volume_copy_get(v, former.copies[i]->id) == NULL)
+            *volume_add_copy(env, a, v, former.copies[i]->host) = *former.copies[i];
     }
 }
 
@@ -159,11 +173,7 @@ void volume_cancel_refresh(struct arena *a, Skep__Volume *v)
 void volume_start_anew(const struct core_env *env, struct arena *a, Skep__Volume *v)
 {
     volume_cancel_refresh(a, v);
-    volume_edit_copies(a, v);
-    for (size_t i = 0; i < v->n_copies; i++) {
-        if (v->copies[i]->role != ROLE(INCOMING))
-            discard_supersede_copy(v->copies[i]);
-    }
+    volume_go_on_with(env->store, a, v, NULL);
     v->missing = false;
     v->loss = SKEP__VOLUME_LOSS__LOSS_NONE;
     v->seen_on = v->standby_error = v->edit_of = (char *)"";

@@ -27,6 +27,11 @@ Skep__VolumeCopy *volume_add_copy(const struct core_env *env, struct arena *a, S
  * set aside. */
 Skep__VolumeCopy *volume_supersede(const struct core_env *env, struct arena *a, Skep__Volume *v,
                                    const Skep__Volume *from);
+/* Must be called before v goes on with data that may lack some of its writes: that of `kept`, or
+ * with NULL any other. The copies that may have those writes become SUPERSEDED, because the
+ * holder's proof says nothing about them any more. */
+void volume_go_on_with(const struct store *s, struct arena *a, Skep__Volume *v,
+                       const Skep__VolumeCopy *kept);
 /* Adds the copies of a record that is about to be removed, as SUPERSEDED ones. */
 void volume_take_copies(const struct core_env *env, struct arena *a, Skep__Volume *v,
                         const Skep__Volume *from);

@@ -35,6 +35,8 @@ void identity_want_steps(struct run *r, const Skep__Volume *v)
 static void follow(struct run *r, Skep__Volume *draft, const Skep__Volume *twin)
 {
     volume_cancel_refresh(&r->arena, draft);
+    if (twin->mark->generation < volume_generation_max(draft)) /* it may be an earlier clone */
+        volume_go_on_with(r->env->store, &r->arena, draft, NULL);
     /* This also stops the tasks that are still on the former holder. */
     if (store_node(r->env->store, draft->holder->node_id) != NULL &&
         (!volume_is_missing(draft) || run_in_use(r, draft, draft->holder->node_id)))

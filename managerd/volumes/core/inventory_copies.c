@@ -5,6 +5,7 @@
 #include "managerd/model/discard.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+#include "managerd/store/levels.h"
 #include "managerd/volumes/core/inventory.h"
 
 #define ROLE(name) SKEP__VOLUME_COPY__ROLE__##name
@@ -58,6 +59,23 @@ static void take_mark(const struct store *s, struct arena *a, Skep__Volume *v, S
     c->generation = credible ? found->generation : 0;
 }
 
+static int64_t time_of(const Skep__Volume *v, const Skep__InventoryCopy *listed)
+{
+    return MIN(MAX(listed->taken_at, (int64_t)1), v->meta->updated_at);
+}
+
+/* The copy was superseded while it was being filled. Only a complete one stays until a prune. */
+static void settle_unreported(const struct core_env *env, const Skep__Volume *v,
+                              Skep__VolumeCopy *c, const Skep__InventoryCopy *listed)
+{
+    if (listed != NULL) {
+        c->taken_at = time_of(v, listed);
+        c->spared_until = 0;
+    } else if (c->spared_until == 0 && level_of_cluster(env->store) >= LEVEL_8) {
+        discard_spare_copy(env, c);
+    }
+}
+
 static void update_recorded(const struct core_env *env, struct inventory *in, struct arena *a,
                             Skep__Volume *v)
 {
@@ -76,9 +94,9 @@ static void update_recorded(const struct core_env *env, struct inventory *in, st
             listed = NULL;
         /* The last pass of a failed move has completed. */
         if (is_here && listed != NULL && c->role == ROLE(INCOMING) && c->removing && !c->named &&
-            !c->in_engine && v->n_claims > 0 && discard_is_last_resort(s, v)) {
+            !c->in_engine && discard_is_last_resort(s, v)) {
             discard_spare_copy(env, c);
-            c->taken_at = MIN(MAX(listed->taken_at, (int64_t)1), v->meta->updated_at);
+            c->taken_at = time_of(v, listed);
         }
         /* The leader has yet to learn what has become of these. */
         in->again |= is_here && (c->in_engine || (listed != NULL && c->role == ROLE(INCOMING)));
@@ -90,6 +108,8 @@ static void update_recorded(const struct core_env *env, struct inventory *in, st
             continue;
         c->absent = listed == NULL || listed->mark->unreadable ||
                     (listed->mark->empty && c->role == ROLE(SUPERSEDED) && c->deletion == NULL);
+        if (c->role == ROLE(SUPERSEDED) && c->taken_at == 0)
+            settle_unreported(env, v, c, listed);
         if (!c->absent)
             take_mark(s, a, v, c, listed);
     }

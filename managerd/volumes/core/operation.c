@@ -318,8 +318,6 @@ static void leave_after_move(struct run *r, Skep__Volume *draft)
     for (size_t i = 0; i < draft->n_copies; i++) {
         Skep__VolumeCopy *older = draft->copies[i];
 
-        if (older->role != VOLUME_ROLE(INCOMING) && op->doubts_disk)
-            discard_supersede_copy(older);
         if (older->role == VOLUME_ROLE(MOVED_AWAY) &&
             strcmp(older->host->node_id, draft->holder->node_id) == 0)
             discard_copy(older);
@@ -338,19 +336,11 @@ static void leave_after_move(struct run *r, Skep__Volume *draft)
         left->mirror_id[0] != '\0' || strcmp(draft->holder->node_id, op->target->node_id) != 0;
 }
 
-/* Whatever has writes that the chosen copy lacks must never be overwritten. */
-static void leave_after_failover(struct run *r, Skep__Volume *draft, const Skep__VolumeCopy *chosen)
+static void leave_after_failover(struct run *r, Skep__Volume *draft)
 {
     const Skep__VolumeOperation *op = draft->operation;
     const Skep__Node *source = store_node(r->env->store, op->source->node_id);
 
-    for (size_t i = 0; i < draft->n_copies; i++) {
-        Skep__VolumeCopy *other = draft->copies[i];
-
-        if (other->role != VOLUME_ROLE(INCOMING) &&
-            (chosen->role == VOLUME_ROLE(SUPERSEDED) || other->taken_at > chosen->taken_at))
-            discard_supersede_copy(other);
-    }
     /* On a single node, the inventory reports what was set aside. */
     if (volume_is_missing(draft) || op->aside_id[0] != '\0')
         return;
@@ -371,12 +361,16 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
     }
     draft->displaced = op->target_mirror_id[0] == '\0' &&
                        siblings_displace(r, store_volume(r->env->store, draft->id));
+    if (op->type == VOLUME_TYPE(FAILOVER) || op->doubts_disk)
+        volume_go_on_with(r->env->store, &r->arena, draft,
+                          op->doubts_disk || chosen.role == VOLUME_ROLE(SUPERSEDED) ? NULL
+                                                                                    : &chosen);
     volume_outrank(r->env, &r->arena, draft);
     draft_drop_copy(draft, op->copy_id);
     if (op->type == VOLUME_TYPE(MOVE))
         leave_after_move(r, draft);
     else
-        leave_after_failover(r, draft, &chosen);
+        leave_after_failover(r, draft);
     if (chosen.role == VOLUME_ROLE(SUPERSEDED)) { /* it is not what `up` has sent */
         draft->edit_of = (char *)"";
         draft->sent_at = 0;

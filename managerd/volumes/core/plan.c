@@ -646,7 +646,8 @@ void plan_begin(const struct plan *p, const Skep__VolumeOperation *like, struct 
         /* The first standby copy must carry the mark, or a failover would change the identity. */
         if (op.type == VOLUME_TYPE(REFRESH) && volume_generation_max(draft) == 0)
             volume_outrank(p->env, p->arena, draft);
-        raise_generation(draft);
+        if (op.type != VOLUME_TYPE(FAILOVER))
+            raise_generation(draft);
 
         op.copy_id = copy->id;
         if (op.type == VOLUME_TYPE(FAILOVER)) {

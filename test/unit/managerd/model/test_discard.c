@@ -180,3 +180,134 @@ TEST(spared_copies_give_way_oldest_first)
     run_ms(20000);
     ck_assert_ptr_null(copy_on("n0"));
 }
+
+/* ---- copies that the leader does not know well ---- */
+
+/* The host gets a complete copy with later writes than the standby copy, and falls silent before it
+ * can report that. Returns the copy's id. */
+static struct id pass_unreported(const char *host)
+{
+    ck_assert_int_eq(disks_move(d, "data", host), 0);
+    run_until(VOLUME_PHASE(SYNCING));
+    const struct id id = id_from_str(volume("data")->operation->copy_id);
+
+    run_ms(WORLD_TICK_MS);
+    world_node_silence(w, host);
+    run_ms(2000);
+    ck_assert(!disks_folder(d, host, "data", id.s)->incomplete);
+    return id;
+}
+
+static const Skep__Volume *record_on(const char *node)
+{
+    return volume_on_node(w->store, "data", node);
+}
+
+static void release(void)
+{
+    Skep__Volume v = *volume("data");
+
+    v.n_claims = 0;
+    v.released = true;
+    store_tx_update(w->tx, &v.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+}
+
+static void fail_over_to_n1(void)
+{
+    accident_lose_disk(d, "n0");
+    lose("n0");
+    run_ms(2000);
+    ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
+    run_ms(20000);
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+}
+
+/* The pass fills a new copy, or one that an earlier move has left. */
+TEST_LOOP(a_failover_keeps_a_pass_that_was_never_reported, 0, 2)
+{
+    static const char *const tour[] = { "n2", "n1", "n0" };
+
+    for (size_t i = 0; _i == 1 && i < ARRAY_LEN(tour); i++) {
+        ck_assert_int_eq(disks_move(d, "data", tour[i]), 0);
+        run_ms(20000);
+    }
+    const struct id id = pass_unreported("n2");
+
+    fail_over_to_n1();
+    pass_hours(48);
+    switch_on("n2");
+    pass_hours(48);
+    const Skep__VolumeCopy *c = volume_copy_get(volume("data"), id.s);
+
+    ck_assert(c != NULL && volume_copy_is_complete(c) && c->taken_at != 0);
+    ck_assert_int_eq(c->role, VOLUME_ROLE(SUPERSEDED));
+}
+
+TEST(an_unfinished_copy_that_a_failover_has_kept_goes_after_a_day)
+{
+    ck_assert_int_eq(disks_move(d, "data", "n2"), 0);
+    run_until(VOLUME_PHASE(STOPPING));
+    lose("n2");
+    fail_over_to_n1();
+    switch_on("n2");
+    ck_assert(!volume_copy_is_complete(copy_on("n2")));
+    const struct id id = id_from_str(copy_on("n2")->id);
+
+    pass_hours(24);
+    ck_assert_ptr_null(disks_folder(d, "n2", "data", id.s));
+}
+
+/* The holder comes back without its data, or stays away. */
+TEST_LOOP(a_volume_without_a_claim_keeps_its_copies_when_its_disk_is_lost, 0, 2)
+{
+    const struct id standby = id_from_str(copy_on("n1")->id), later = pass_unreported("n2");
+
+    accident_lose_disk(d, "n0");
+    lose("n0");
+    scale("db", 0);
+    run_ms(2000);
+    release();
+    if (_i == 0)
+        switch_on("n0");
+    switch_on("n2");
+    pass_hours(48);
+    ck_assert_ptr_nonnull(disks_folder(d, "n1", "data", standby.s));
+    ck_assert(volume_copy_is_complete(volume_copy_get(record_on("n0"), standby.s)));
+    ck_assert_str_eq(volume_best_copy(w->store, record_on("n0"))->id, later.s);
+}
+
+TEST(the_next_user_of_such_a_volume_does_not_overwrite_its_standby_copy)
+{
+    const struct id standby = id_from_str(copy_on("n1")->id);
+
+    scale("db", 0);
+    run_ms(5000);
+    release();
+    accident_lose_disk(d, "n0");
+    switch_on("n0");
+    disks_truth(d, "data")->takes_any = true;
+    create("next", "volume_standby=5s" DATA "data");
+    pass_hours(48);
+    ck_assert_ptr_nonnull(volume_standby(volume("data")));
+    ck_assert(volume_copy_is_complete(volume_copy_get(volume("data"), standby.s)));
+    ck_assert_int_eq(volume_copy_get(volume("data"), standby.s)->role, VOLUME_ROLE(SUPERSEDED));
+}
+
+TEST(a_copy_on_a_disk_that_was_not_mounted_needs_a_proof_too)
+{
+    const struct id id = id_from_str(copy_on("n1")->id);
+
+    for (size_t i = 1; i < DISKS_HOSTS; i++)
+        world_node_availability(w, nodes[i], PAUSE);
+    accident_unmount(d, "n1");
+    switch_on("n1");
+    ck_assert(volume("data")->copies[0]->absent);
+    lose("n1");
+    accident_mount(d, "n1");
+    discard_on("n1");
+    accident_lose_disk(d, "n0");
+    lose("n0");
+    switch_on("n1");
+    ck_assert_str_eq(volume_best_copy(w->store, volume("data"))->id, id.s);
+}

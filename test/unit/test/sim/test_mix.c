@@ -509,6 +509,11 @@ TEST(a_move_keeps_the_version_of_a_task_that_has_just_made_room)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10055971025300178), NULL).broken, "");
 }
 
+TEST(a_failover_keeps_a_new_standby_copy_that_was_never_reported)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10064316132648720), NULL).broken, "");
+}
+
 TEST(a_lost_mirror_keeps_its_replaced_copies)
 {
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10055349217240145), NULL).broken, "");
