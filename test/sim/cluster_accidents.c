@@ -112,8 +112,10 @@ void accident_clone(struct disks *d, const char *host, const char *original)
                         own->content.generation == other->content.generation;
     }
     change_disk(d, host, disks_host(d, original)->disk);
-    for (size_t i = 0; i < DATA_FOLDERS_MAX; i++)
+    for (size_t i = 0; i < DATA_FOLDERS_MAX; i++) {
         disks_host(d, host)->disk->folders[i].cloned = true;
+        disks_host(d, host)->disk->folders[i].left = false; /* the containers are not cloned */
+    }
     disks_describe(d, host, engine);
 }
 

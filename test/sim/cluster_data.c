@@ -118,7 +118,11 @@ static void check_writer(struct data *m, struct truth *t, const struct folder *f
 {
     if (t->writer != NULL && strcmp(t->writer, host) != 0)
         data_broken(m, "V2: %s is in use on %s and on %s", f->volume, t->writer, host);
-    if (f->content.last_write != t->last_write && !t->takes_any && !m->trusting)
+    /* A clone of a failover's source has all writes of its target, and those that were given up. */
+    const bool has_all = f->cloned ? includes(m, f->content.last_write, t->last_write)
+                                   : f->content.last_write == t->last_write;
+
+    if (!has_all && !t->takes_any && !m->trusting)
         data_broken(m, "V1: %s is used on %s without its last writes", f->volume, host);
     t->takes_any = t->takes_any && f->content.last_write == t->last_write;
     t->writer = host;

@@ -325,6 +325,11 @@ TEST(a_network_that_has_never_worked_anywhere_fails_no_release)
     ck_assert_str_eq(mix_run_unfit(73002206, NULL).broken, "");
 }
 
+TEST(a_clone_of_a_failovers_source_may_replace_its_target)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10003897346230028), NULL).broken, "");
+}
+
 TEST(a_copy_that_two_merged_records_list_is_pruned_once)
 {
     ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");
