@@ -46,7 +46,9 @@ struct core_env {
     bool (*suggest)(void *ctx, uint64_t now_ms, struct move_query *q);
     /* Calls scheduler_obstacle(). A NULL function counts as always NULL. */
     char *(*obstacle)(void *ctx, const Skep__Mirror *m, const char *node_id);
-    void *scheduler_ctx; /* for all three */
+    /* Calls scheduler_reconsiders(). A NULL function counts as always false. */
+    bool (*reconsiders)(void *ctx, const char *task_id, uint64_t now_ms);
+    void *scheduler_ctx; /* for all four */
     /* Calls dispatcher_heartbeat(). NULL: no host is judged. */
     const Skep__NodeHealth *(*heartbeat)(void *ctx, const char *node_id, uint64_t *ret_heard_ms);
     void *dispatcher_ctx;

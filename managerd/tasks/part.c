@@ -65,6 +65,7 @@ static void offer_placement(void *core, struct core_env *env, bool leading)
     env->unschedulable = unschedulable;
     env->obstacle = scheduler_obstacle;
     env->suggest = scheduler_suggest;
+    env->reconsiders = scheduler_reconsiders;
     env->scheduler_ctx = core;
 }
 

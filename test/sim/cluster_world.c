@@ -30,6 +30,7 @@ struct core_env world_env(struct world *w)
                               .matcher = scheduler_matcher(w->scheduler),
                               .unschedulable = unschedulable,
                               .obstacle = scheduler_obstacle,
+                              .reconsiders = scheduler_reconsiders,
                               .heartbeat = w->heartbeat,
                               .dispatcher_ctx = w->watch_ctx,
                               .suggest = w->scheduler != NULL ? scheduler_suggest : NULL,

@@ -57,6 +57,7 @@ struct core_env sandbox_env(struct sandbox *b)
                               .matcher = scheduler_matcher(b->cores[SCHEDULER].core),
                               .unschedulable = unschedulable,
                               .obstacle = scheduler_obstacle,
+                              .reconsiders = scheduler_reconsiders,
                               .suggest = scheduler_suggest,
                               .scheduler_ctx = b->cores[SCHEDULER].core };
 }

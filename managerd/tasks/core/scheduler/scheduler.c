@@ -370,6 +370,15 @@ static bool has_hope(const struct scheduler *s, const struct group *g, uint64_t 
            (g->retry_at_ms != 0 && g->retry_at_ms <= now_ms);
 }
 
+bool scheduler_reconsiders(void *scheduler, const char *task_id, uint64_t now_ms)
+{
+    const struct scheduler *s = scheduler;
+    const struct item *item = s != NULL ? item_find(s, task_id) : NULL;
+
+    return item != NULL && (s->flight_count > 0 || !item->group->blocked ||
+                            item->group->awaits_matches || has_hope(s, item->group, now_ms));
+}
+
 /* Returns when to come back to this group. */
 static uint64_t retry_group(const struct round *r, struct group *g, bool *tried)
 {

@@ -61,6 +61,10 @@ char *scheduler_unschedulable(struct scheduler *s, const Skep__Service *service,
  * after stateless tasks have given way (malloc'ed); or NULL. The scheduler may be NULL. */
 char *scheduler_obstacle(void *scheduler, const Skep__Mirror *m, const char *node_id);
 
+/* Tells whether the refusal that is stored on a waiting task may be out of date: something has
+ * changed since the last try, or a decision is not stored yet. The scheduler may be NULL. */
+bool scheduler_reconsiders(void *scheduler, const char *task_id, uint64_t now_ms);
+
 /* A volume with data that a task of a Compose project cannot start without. */
 struct scheduler_need {
     const Skep__Volume *volume;

@@ -449,6 +449,12 @@ TEST(no_failover_is_advised_before_a_host_that_has_joined_again_reports)
     ck_assert_str_eq(mix_run(UINT64_C(10039338225100158), NULL).broken, "");
 }
 
+TEST(a_drain_relies_only_on_a_refusal_that_still_holds)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10077120000000025), NULL).broken, "");
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10027639683860097), NULL).broken, "");
+}
+
 TEST(a_backup_from_before_a_take_over_brings_the_former_data_back)
 {
     ck_assert_str_eq(mix_run_months(UINT64_C(10025102995380059), NULL).broken, "");

@@ -24,6 +24,7 @@
 enum {
     DRAIN_FAILURES_MAX = 3, /* successors of one task, in a drain without a deadline */
     MISSING_POLL_MS = 1000,
+    REFUSAL_POLL_MS = 100,
     HEALING_DOUBLINGS_MAX = 6, /* of the wait after a failed successor: about five minutes */
 };
 
@@ -47,8 +48,22 @@ static bool is_refused(const Skep__Task *t)
     return !task_is_assigned(t) && t->status->error[0] != '\0';
 }
 
+/* A stored refusal holds only if the scheduler has tried the task since the last change that could
+ * help it. A further refusal in the same words causes no event, so the pass has to ask again. */
+static bool is_reconsidered(struct pass *p, const Skep__Task *t)
+{
+    const struct core_env *env = p->env;
+
+    if (env->reconsiders == NULL || !env->reconsiders(env->scheduler_ctx, t->id, env->now_ms))
+        return false;
+    p->wake_ms = MIN(p->wake_ms, env->now_ms + REFUSAL_POLL_MS);
+    return true;
+}
+
 static bool finds_no_node(struct pass *p, const Skep__Task *t)
 {
+    if (is_refused(t) && is_reconsidered(p, t))
+        return false;
     /* The task that t follows may be getting its own node just now. */
     if (is_refused(t) && neighbour_is_needed(p, t) &&
         (!pass_waited(p, t->meta->created_at, NEIGHBOUR_NS) ||
