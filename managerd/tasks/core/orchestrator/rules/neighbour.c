@@ -11,7 +11,7 @@
 /* A new task gets so long to find its node, because its mirror may be failing over. */
 #define PLACING_NS (INT64_C(5) * 1000000000)
 
-enum { CHAIN_MAX = 64 }; /* services that are searched for a cycle */
+enum { CHAIN_MAX = 64 }; /* services that are searched along affinities */
 
 /* other NULL: any service. */
 static bool follows(const Skep__ServiceSpec *spec, const Skep__ServiceSpec *other)
@@ -58,43 +58,71 @@ static bool follows_back(const struct pass *p, const Skep__Task *first, const Sk
     return false;
 }
 
-/* Tells whether `other`, a task on t's node, or its successor is still on its way from there. */
-static bool is_leaving(const struct pass *p, const Skep__Task *other, const Skep__Task *t)
+/* Lists the other services that t follows, also through each other, and returns their number. */
+static size_t find_followed(const struct pass *p, const Skep__Task *t,
+                            const Skep__Service *ret[CHAIN_MAX])
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i <= count; i++) {
+        const Skep__ServiceSpec *spec = i == 0 ? service_spec_of(p, t) : ret[i - 1]->spec;
+
+        if (!follows(spec, NULL))
+            continue;
+        EACH_OBJECT (Skep__Service, other, p->env->store, SKEP__KIND__KIND_SERVICE) {
+            size_t at = 0;
+
+            while (at < count && ret[at] != other)
+                at++;
+            if (at == count && count < CHAIN_MAX && strcmp(other->id, p->service_id) != 0 &&
+                follows(spec, other->spec))
+                ret[count++] = other;
+        }
+    }
+    return count;
+}
+
+/* Tells whether a volume of `other` has yet to leave that task's node. */
+static bool volume_is_leaving(const struct pass *p, const Skep__Task *other)
 {
     const struct store *s = p->env->store;
     CLEANUP_ARENA struct arena a = { 0 };
     const struct volume_uses uses = volume_uses_of_task(&a, s, other);
 
     for (size_t i = 0; i < uses.count; i++) {
-        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, t->node_id);
+        const Skep__Volume *v = volume_on_node(s, uses.items[i].name, other->node_id);
 
         if (v != NULL && v->operation != NULL &&
             v->operation->type == SKEP__VOLUME_OPERATION__TYPE__MOVE)
             return true;
     }
-    if (!task_is_wanted(other) || task_has_ended(other))
-        return false;
-    return task_awaits_volume_move(s, other) ||
-           (other->network_owner == NULL && !follows_back(p, other, t));
+    return task_is_wanted(other) && !task_has_ended(other) && task_awaits_volume_move(s, other);
+}
+
+/* Tells whether t directly follows `other`, a task on its node that the drain has yet to move. */
+static bool goes_first(const struct pass *p, const Skep__Service *of, const Skep__Task *other,
+                       const Skep__Task *t)
+{
+    return task_is_wanted(other) && !task_has_ended(other) && other->network_owner == NULL &&
+           follows(service_spec_of(p, t), of->spec) && !follows_back(p, other, t);
 }
 
 bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t)
 {
-    const struct store *s = p->env->store;
+    const Skep__Service *followed[CHAIN_MAX];
+    size_t count = find_followed(p, t, followed);
     struct store_iter it;
 
-    if (!neighbour_is_needed(p, t))
-        return false;
-    for (const Skep__Task *o = store_node_tasks(s, t->node_id, &it); o != NULL;
-         o = store_iter_next(&it)) {
-        const Skep__Service *of = store_service(s, o->service_id);
-
+    for (size_t i = 0; i < count; i++) {
         /* A global task stops last, and a job is not moved. */
-        if (of == NULL || of->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
-            strcmp(of->id, p->service_id) == 0)
+        if (followed[i]->spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED)
             continue;
-        if (follows(service_spec_of(p, t), of->spec) && is_leaving(p, o, t))
-            return true;
+        for (const Skep__Task *o = store_node_tasks(p->env->store, t->node_id, &it); o != NULL;
+             o = store_iter_next(&it)) {
+            if (strcmp(o->service_id, followed[i]->id) == 0 &&
+                (volume_is_leaving(p, o) || goes_first(p, followed[i], o, t)))
+                return true;
+        }
     }
     return false;
 }
@@ -142,12 +170,12 @@ static bool is_in_transit(struct pass *p, const Skep__Service *service)
 
 bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t)
 {
-    const struct store *s = p->env->store;
+    const Skep__Service *followed[CHAIN_MAX];
+    size_t count = find_followed(p, t, followed);
 
-    EACH_OBJECT (Skep__Service, other, s, SKEP__KIND__KIND_SERVICE) {
-        if (volume_service_may_bind(other) && strcmp(other->id, p->service_id) != 0 &&
-            follows(service_spec_of(p, t), other->spec) && is_in_transit(p, other)) {
-            (void)pass_watch(p, object_name(&other->base));
+    for (size_t i = 0; i < count; i++) {
+        if (volume_service_may_bind(followed[i]) && is_in_transit(p, followed[i])) {
+            (void)pass_watch(p, object_name(&followed[i]->base));
             return true;
         }
     }

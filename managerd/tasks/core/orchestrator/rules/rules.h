@@ -291,7 +291,7 @@ bool neighbour_is_needed(const struct pass *p, const Skep__Task *t);
 bool neighbour_is_awaited(const struct pass *p, const Skep__Task *t);
 /* Tells whether what t follows is on a fit node and not on t's, so that no replacement returns. */
 bool neighbour_has_left(const struct pass *p, const Skep__Task *t);
-/* Tells whether a service that t follows is on its way with its data, from whichever node. */
+/* Tells whether a service that t follows, also through others, is on its way with its data. */
 bool neighbour_is_in_transit(struct pass *p, const Skep__Task *t);
 
 /* ---- move.c ---- */
