@@ -101,6 +101,31 @@ char *backup_new_identity(struct arena *a, const char *run_id, const char *path)
     return arena_printf(a, "%016" PRIx64, hash_str(path, hash_str(run_id, 0)));
 }
 
+bool backup_begins_identity(struct arena *a, const Skep__BackupSnapshot *s)
+{
+    const char *own = backup_new_identity(a, s->run_id, s->item->path);
+
+    return strncmp(s->identity, own, strlen(own)) == 0;
+}
+
+/* The identity of a twin is a new one, followed by '#' and the identity that both copies had. */
+static const char *origin_of(const char *identity)
+{
+    const char *mark = strchr(identity, '#');
+
+    return mark != NULL ? mark + 1 : identity;
+}
+
+static char *twin_identity(struct arena *a, const char *run_id, const char *path, const char *of)
+{
+    return arena_printf(a, "%s#%s", backup_new_identity(a, run_id, path), origin_of(of));
+}
+
+bool backup_same_origin(const char *a, const char *b)
+{
+    return same(origin_of(a), origin_of(b));
+}
+
 /* ---- the identities of a new backup ---- */
 
 struct identifier {
@@ -266,10 +291,12 @@ static const Skep__BackupSnapshot *identify(struct arena *a, const struct identi
         base != NULL && !(s->item->disposable ? has_lost_writer(base, s)
                                               : backup_has_shrunk(base, s->size_bytes, s->files));
 
-    if (continues && !may_be_former(d, base) && !is_idle_twin(d, base, s))
-        s->identity = base->identity;
-    else
+    if (!continues || may_be_former(d, base))
         s->identity = backup_new_identity(a, d->job->manifest->run_id, s->item->path);
+    else if (is_idle_twin(d, base, s))
+        s->identity = twin_identity(a, d->job->manifest->run_id, s->item->path, base->identity);
+    else
+        s->identity = base->identity;
     if (before == NULL || before->size_bytes == 0 || sent ||
         (continues && same(before->identity, base->identity)) || before->item->disposable ||
         s->item->disposable || (base != before && is_present(d->job, before)))
@@ -291,7 +318,7 @@ static void part_twins(struct arena *a, const struct identifier *d, const Skep__
             Skep__BackupSnapshot *twin =
                 last != NULL && is_like(last, s, SAME_PATH) ? m->snapshots[k] : s;
 
-            twin->identity = backup_new_identity(a, m->run_id, twin->item->path);
+            twin->identity = twin_identity(a, m->run_id, twin->item->path, twin->identity);
         }
     }
 }

@@ -98,7 +98,7 @@ void backup_records_restored(struct backup_pass *p)
 
         if (step->action == ACTION(ACTIVATE) && step->state == STATE(DONE) && record != NULL &&
             record->former != NULL &&
-            strcmp(record->former->identity, step->snapshot->identity) == 0)
+            backup_same_origin(record->former->identity, step->snapshot->identity))
             record->former = NULL;
     }
 }

@@ -3,6 +3,7 @@
 #include "common/model/image_name.h"
 #include "common/model/title.h"
 #include "common/text_list.h"
+#include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/restore_planner.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/backups/core/words.h"
@@ -303,7 +304,7 @@ static void review_data(struct planner *p, const Skep__BackupSnapshot *snapshot)
                              snapshot->item->name, present->run_id,
                              backup_snapshot_text(p->arena, snapshot)));
     if (record != NULL && record->former != NULL &&
-        !same(record->former->identity, snapshot->identity))
+        !backup_same_origin(record->former->identity, snapshot->identity))
         warn(p,
              arena_printf(p->arena, "In this backup, %s %s. %s.", snapshot->item->name,
                           backup_change_text(record->former, snapshot->size_bytes, snapshot->files),

@@ -170,7 +170,7 @@ static const Skep__BackupSnapshot *find_replaced(struct arena *a, struct restore
     const Skep__BackupSnapshot *before = NULL;
 
     /* The earlier snapshots of the same data may all have expired. */
-    if (strcmp(newest->identity, backup_new_identity(a, newest->run_id, newest->item->path)) != 0)
+    if (!backup_begins_identity(a, newest))
         return NULL;
     for (size_t i = 0; i < range.count; i++) {
         const Skep__BackupSnapshot *s = range.snapshots[i];

@@ -455,6 +455,11 @@ TEST(a_drain_relies_only_on_a_refusal_that_still_holds)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10027639683860097), NULL).broken, "");
 }
 
+TEST(a_backup_from_before_a_rename_brings_the_former_data_back)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10035687217440017), NULL).broken, "");
+}
+
 TEST(a_backup_from_before_a_take_over_brings_the_former_data_back)
 {
     ck_assert_str_eq(mix_run_months(UINT64_C(10025102995380059), NULL).broken, "");

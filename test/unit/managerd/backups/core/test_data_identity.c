@@ -3,6 +3,7 @@
 
 #include "common/message.h"
 #include "managerd/backups/core/identity.h"
+#include "managerd/backups/core/internal.h"
 #include "test/lib/shelf.h"
 #include "test/lib/unit.h"
 
@@ -182,6 +183,34 @@ TEST_LOOP(a_volume_that_a_rename_leaves_behind_is_reported_unless_it_is_used, 0,
     old->item->target = shelf_str(_i == 0 ? "" : "/archive");
     shelf_back_up(2, SHELF_ITEMS(mounted("new", "m2"), old));
     ck_assert_str_eq(former(), _i == 0 ? "run-0001:old." : "");
+}
+
+/* The data is restored under a new name beside its original, and is lost later. In the second case,
+ * the backup of the empty volume is restored. */
+TEST_LOOP(a_backup_from_before_a_rename_brings_the_former_data_back, 0, 2)
+{
+    (void)back_up(mounted("old", "m1"));
+    Skep__BackupSnapshot *restored = shelf_catalog()->snapshots[0];
+    Skep__BackupSnapshot *s = mounted("new", "copy");
+
+    s->restore_id = restored->restore_id = restored->source = s->source;
+    shelf_upload(SHELF_ITEMS(s, shelf_item("old", "m1", BIG)));
+    LIST_ADD(&shelf.arena, shelf.job->n_snapshots, shelf.job->snapshots, restored);
+    shelf_complete();
+    ck_assert_str_ne(shelf.manifest->snapshots[0]->identity, restored->identity);
+    (void)back_up(mounted("new", "empty"));
+    Skep__BackupRecord record = { .item = s->item, .former = shelf.formers[0] };
+    Skep__BackupStep step = { .action = ACTION(ACTIVATE),
+                              .state = STATE(DONE),
+                              .snapshot = _i == 0 ? restored : shelf.manifest->snapshots[0] };
+    Skep__BackupRepository repository = { .n_records = 1,
+                                          .records = (Skep__BackupRecord *[]){ &record } };
+    Skep__BackupRun run = { .n_steps = 1, .steps = (Skep__BackupStep *[]){ &step } };
+
+    ck_assert_str_eq(former(), "run-0002:new.");
+    step.snapshot->item = s->item;
+    backup_records_restored(&(struct backup_pass){ .repository = &repository, .run = &run });
+    ck_assert_int_eq(record.former == NULL, _i == 0);
 }
 
 TEST(a_renamed_folder_is_the_same_data)
