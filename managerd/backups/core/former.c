@@ -9,25 +9,23 @@
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 
-static bool has_replaced(const Skep__VolumeOperation *op, const Skep__BackupRecord *r)
+/* The next backup clears `forced` (backup_records_complete()), so no stored times are compared. */
+static bool has_replaced(const Skep__VolumeOperation *op)
 {
-    return op != NULL && op->forced && op->error[0] == '\0' &&
-           (op->ended_at == 0 || r == NULL || r->succeeded_at < op->started_at);
+    return op != NULL && op->forced && op->error[0] == '\0';
 }
 
 /* Unlike restore_unsaved(), this also finds a restore whose volume was replaced since. */
 static bool names_restore(const struct store *s, const struct backup_item *it, const char *name)
 {
     EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN) {
-        if (it->record != NULL && it->record->succeeded_at >= run->started_at)
-            continue;
         for (size_t i = 0; i < run->n_steps; i++) {
             const Skep__BackupStep *step = run->steps[i];
 
             if (step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE &&
                 step->state == SKEP__BACKUP_STEP__STATE__DONE &&
                 strcmp(step->snapshot->item->path, it->item->path) == 0 &&
-                backup_item_is_named(it->item, name))
+                backup_item_is_named(it->item, name) && !restore_is_saved(s, it->record, run))
                 return true;
         }
     }
@@ -49,8 +47,8 @@ int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *
     for (const struct backup_item *it = all.items; it < all.items + all.count; it++) {
         const Skep__BackupSnapshot *restored = restore_unsaved(s, it);
         bool named = backup_item_is_named(it->item, request->name);
-        bool replaced = it->volume != NULL && (has_replaced(it->volume->operation, it->record) ||
-                                               has_replaced(it->volume->last_move, it->record));
+        bool replaced = it->volume != NULL && (has_replaced(it->volume->operation) ||
+                                               has_replaced(it->volume->last_move));
 
         if ((replaced && (named || strcmp(it->item->service, request->name) == 0)) ||
             (it->volume != NULL && names_restore(s, it, request->name)) ||

@@ -60,8 +60,8 @@ static bool has_activated(const Skep__BackupStep *step, const struct backup_item
 
 /* A wrong clock can date an earlier backup after the restore, so the store's order must agree. That
  * order does not suffice, because a backup that began before the restore may end after it. */
-static bool is_saved(const struct store *s, const Skep__BackupRecord *record,
-                     const Skep__BackupRun *restore)
+bool restore_is_saved(const struct store *s, const Skep__BackupRecord *record,
+                      const Skep__BackupRun *restore)
 {
     size_t later = 0;
 
@@ -86,7 +86,7 @@ const Skep__BackupSnapshot *restore_unsaved(const struct store *s, const struct 
         if (run->meta->version < version)
             continue;
         for (size_t i = 0; i < run->n_steps; i++) {
-            if (has_activated(run->steps[i], it) && !is_saved(s, it->record, run)) {
+            if (has_activated(run->steps[i], it) && !restore_is_saved(s, it->record, run)) {
                 found = run->steps[i]->snapshot;
                 version = run->meta->version;
             }

@@ -14,6 +14,9 @@ struct restore_range {
 /* Returns the snapshot that a restore has put in the item's place since its last backup, or NULL.
  */
 const Skep__BackupSnapshot *restore_unsaved(const struct store *s, const struct backup_item *it);
+/* Tells whether the backup in the record, which may be NULL, is known to follow the restore. */
+bool restore_is_saved(const struct store *s, const Skep__BackupRecord *record,
+                      const Skep__BackupRun *restore);
 /* Returns the path of the item's snapshots: that of restore_unsaved() if the range has that, its
  * own, or else that of the newest one of its owner that is not another service's data by now. `s`
  * is the store that has the items. */

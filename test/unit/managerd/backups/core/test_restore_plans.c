@@ -552,18 +552,41 @@ TEST_LOOP(an_id_does_not_remove_the_last_backup_of_a_lost_volume, 0, 2)
         contains(f.e.message, "'ctl volume rm data@n0'");
 }
 
+/* Only the last copy came back before the upload began, and under a clock that was behind. */
 TEST_LOOP(a_removal_waits_for_the_backup_of_a_copy_that_came_back, 0, 3)
 {
-    static const char *const cases[] = {
-        "operation.forced=true",
-        "last_move.forced=true last_move.started_at=6 last_move.ended_at=7",
-        "last_move.forced=true last_move.started_at=3 last_move.ended_at=4"
-    };
+    static const char *const cases[] = { "operation.forced=true",
+                                         "last_move.forced=true last_move.ended_at=9",
+                                         "last_move.forced=true last_move.ended_at=4" };
 
     begin_after_junk(cases[_i]);
-    ck_assert_int_eq(check_removal("data"), _i < 2 ? -ERR_PRECONDITION : 0);
-    ck_assert_int_eq(check_removal("db"), _i < 2 ? -ERR_PRECONDITION : 0);
+    ck_assert_int_eq(check_removal("data"), -ERR_PRECONDITION);
+    ck_assert_int_eq(check_removal("db"), -ERR_PRECONDITION);
     ck_assert_int_eq(check_removal("other"), 0);
+    const struct core_env env = { .store = f.s };
+    struct backup_pass p = { .env = &env, .arena = &f.arena, .tx = f.tx };
+
+    p.run = MESSAGE_NEW(&f.arena, backup_run);
+    spec_set_all(&p.run->base, &f.arena,
+                 "steps[0].state=DONE steps[0].started_at=8 " RESTORED
+                 "item.path=/skep/volumes/data");
+    p.run->steps[0]->volume_id = volume_first_named(f.s, "data")->id;
+    backup_records_load(&p);
+    backup_records_complete(&p);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert_int_eq(check_removal("data"), _i < 2 ? -ERR_PRECONDITION : 0);
+}
+
+/* The volume was made again since the restore, and the last backup is dated after that. */
+TEST(a_wrong_clock_does_not_hide_a_restore_whose_volume_is_gone)
+{
+    begin_after_junk("mark.identity=m2");
+    add(MESSAGE_NEW(&f.arena, backup_run), "id=earlier started_at=5 ended_at=6");
+    add(MESSAGE_NEW(&f.arena, backup_run),
+        "id=x type=RESTORE started_at=3 ended_at=4 steps[0].action=ACTIVATE steps[0].state=DONE "
+        "steps[0].copy_id=copy " RESTORED "item.type=VOLUME " RESTORED
+        "item.path=/skep/volumes/data");
+    ck_assert_int_eq(check_removal("data"), -ERR_PRECONDITION);
 }
 
 TEST(a_deleted_volume_is_advised_unless_it_had_lost_the_data)
