@@ -283,33 +283,46 @@ static void add_images(struct finder *f)
 
 /* ---- all items ---- */
 
-static bool are_mounted_together(const struct backup_item *a, const struct backup_item *b)
+/* Tells whether a replica needs v, and v could go to that node without displacing a namesake. */
+static bool can_join(const struct store *s, const Skep__Volume *v, const Skep__VolumeClaim *claim,
+                     const char *node_id)
 {
-    if (strcmp(a->node_id, b->node_id) != 0)
-        return false;
+    return claim->slot != 0 && v->mirror_id[0] == '\0' && !volume_is_gone(s, v) &&
+           volume_on_node(s, volume_name(v), node_id) == NULL &&
+           volume_claimant(s, v, claim) != NULL;
+}
+
+/* A replica's volumes belong together even if one was moved alone while its service was gone. */
+static bool are_mounted_together(const struct store *s, const struct backup_item *a,
+                                 const struct backup_item *b)
+{
+    bool same_node = strcmp(a->node_id, b->node_id) == 0;
+
     if (a->volume != NULL && b->volume != NULL) {
         for (size_t i = 0; i < a->volume->n_claims; i++) {
             const Skep__VolumeClaim *claim = a->volume->claims[i];
 
-            if (volume_has_claim(b->volume, claim->service, claim->slot))
+            if (volume_has_claim(b->volume, claim->service, claim->slot) &&
+                (same_node || (can_join(s, a->volume, claim, b->node_id) &&
+                               can_join(s, b->volume, claim, a->node_id))))
                 return true;
         }
         return false;
     }
-    for (size_t i = 0; i < a->service_count; i++) {
+    for (size_t i = 0; i < a->service_count && same_node; i++) {
         if (text_list_has(b->service_ids, b->service_count, a->service_ids[i]))
             return true;
     }
     return false;
 }
 
-static void join_groups(struct backup_items *all)
+static void join_groups(const struct store *s, struct backup_items *all)
 {
     for (size_t i = 0; i < all->count; i++) {
         for (size_t k = 0; k < i; k++) {
             const char *from = all->items[i].group, *to = all->items[k].group;
 
-            if (from == to || !are_mounted_together(&all->items[i], &all->items[k]))
+            if (from == to || !are_mounted_together(s, &all->items[i], &all->items[k]))
                 continue;
             for (size_t n = 0; n <= i; n++) {
                 if (all->items[n].group == from)
@@ -345,7 +358,7 @@ static struct backup_items find_items(struct arena *a, const struct store *s, bo
          o != NULL && !f.all.truncated; o = store_next(s, o))
         add_volume(&f, (const Skep__Volume *)o);
     finder_add_folders(&f);
-    join_groups(&f.all);
+    join_groups(s, &f.all);
     EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE)
         add_dump(&f, service);
     add_images(&f);

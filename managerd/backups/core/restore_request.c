@@ -272,7 +272,15 @@ static int add_group(struct planner *p, const struct backup_item *first, struct 
         return err_set(e, ERR_NOT_FOUND,
                        "no backup has all the data that is used together with it; to restore "
                        "only a part, give a backup's ID with --at");
-    int rc = choose_node(p, first, &node, e);
+    const struct backup_item *anchor = first;
+
+    /* Volumes that lie apart come together, but a folder cannot leave its host. */
+    for (const struct backup_item *it = p->targets; it < p->targets + p->target_count; it++) {
+        if (it->item->type == ITEM(FOLDER) && same(it->group, first->group) &&
+            !same(it->node_id, first->node_id))
+            anchor = it;
+    }
+    int rc = choose_node(p, anchor, &node, e);
 
     if (rc < 0 || node == NULL)
         return rc;

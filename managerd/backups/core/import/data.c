@@ -322,9 +322,22 @@ static void give_way(struct import *im, const Skep__Volume *former, const Skep__
         import_add_failure(im, part, why);
 }
 
-/* Returns the node of a volume of the item's group that still exists, or NULL. A task needs all of
- * them on one node, and one without a backup has to stay where it is. If that one is lost, the
- * stack's next restore brings it back there. */
+/* Returns the node that stands for the host of the group's folder, or else of its first volume. */
+static const char *former_node_of_group(struct import *im, const struct backup_item *it)
+{
+    const struct backup_item *anchor = NULL;
+
+    for (const struct backup_item *other = im->items.items;
+         other < im->items.items + im->items.count; other++) {
+        if (strcmp(other->group, it->group) == 0 && (anchor == NULL || other->volume == NULL))
+            anchor = other;
+    }
+    return import_part_of(im, anchor != NULL ? anchor : it).node_id;
+}
+
+/* Returns the node for the item's group, preferably that of a volume that still exists. A task
+ * needs all of them on one node, and one without a backup has to stay where it is. If that one is
+ * lost, the stack's next restore brings it back there. */
 static const char *node_of_group(struct import *im, const struct backup_item *it)
 {
     const char *first = NULL, *of_lost = NULL;
@@ -346,7 +359,7 @@ static const char *node_of_group(struct import *im, const struct backup_item *it
         else if (first == NULL)
             first = v->holder->node_id;
     }
-    return first != NULL ? first : of_lost;
+    return first != NULL ? first : of_lost != NULL ? of_lost : former_node_of_group(im, it);
 }
 
 static void restore_volume(struct import *im, const struct backup_item *it)
@@ -376,10 +389,7 @@ static void restore_volume(struct import *im, const struct backup_item *it)
         leave_to(im, user, part);
         return;
     }
-    const char *node_id = node_of_group(im, it);
-
-    if (node_id != NULL)
-        part.node_id = arena_strdup(im->arena, node_id);
+    part.node_id = arena_strdup(im->arena, node_of_group(im, it));
     const Skep__Volume *there = volume_on_node(im->trial, volume_name(former), part.node_id);
 
     if (there != NULL && there != present && there->n_claims > 0) {
