@@ -40,8 +40,18 @@ bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec)
     return false;
 }
 
+static bool has_run_in_completed_version(const struct store *s, const Skep__Service *service,
+                                         const Skep__Task *t)
+{
+    const Skep__Revision *r = store_task_revision(s, t);
+
+    return (t->running_at != 0 || task_started(t)) &&
+           (r == NULL || release_has_completed(s, service, r->spec));
+}
+
 /* Compose's default policy lets every service exit, so only its tasks tell a migration from a
- * server: the last former one that has started has ended by itself. */
+ * server: the last former one that has run has ended by itself. A task of an unfinished update may
+ * still do so, and a rollback would skip its version, so it does not show a server. */
 bool way_back_runs_once(const struct store *s, const Skep__Service *service, uint64_t since)
 {
     const Skep__Task *former = NULL;
@@ -55,9 +65,8 @@ bool way_back_runs_once(const struct store *s, const Skep__Service *service, uin
     for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
          t = store_iter_next(&it)) {
         completed |= task_completed(t) && task_ended_itself(t);
-        if (t->spec_version <= since &&
-            (t->running_at != 0 || task_started(t) || task_ended_itself(t)) &&
-            (former == NULL || t->attempt > former->attempt))
+        if (t->spec_version <= since && (former == NULL || t->attempt > former->attempt) &&
+            (task_ended_itself(t) || has_run_in_completed_version(s, service, t)))
             former = t;
     }
     return completed && (former == NULL || task_ended_itself(former));

@@ -607,3 +607,17 @@ TEST(a_migration_stays_although_failures_have_filled_its_history)
     ck_assert(!release_is_open(release()));
     has_image("migrate", "crash-1:3");
 }
+
+TEST(a_migration_stays_although_its_former_version_had_not_ended)
+{
+    send("migrate", "exit-1:1", ONCE);
+    ends_as(RELEASE(PASSED), "");
+    protect(false);
+    send("migrate", "exit-500:2", ONCE " update.monitor=60s");
+    visit(3);
+    protect(true);
+    send("migrate", "exit-1:3", ONCE);
+    send("worker", "reject:2", "");
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    has_image("migrate", "exit-1:3");
+}
