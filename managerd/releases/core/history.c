@@ -3,6 +3,7 @@
 
 #include "common/message.h"
 #include "common/model/reason.h"
+#include "common/model/requests.h"
 #include "common/model/service.h"
 #include "common/text_list.h"
 #include "managerd/model/way_back.h"
@@ -163,6 +164,18 @@ static bool supersedes(const Skep__Release *r, const Skep__HistoryEntry *entry)
            (!is_watched(r) || r->rollback == ROLLBACK(UNDONE));
 }
 
+/* A deployment that finds the site failing may be its repair, whatever the baseline says. Only the
+ * finished release can show that. */
+static bool may_repair(const struct release_look *l)
+{
+    EACH_MEMBER (m, l) {
+        if (service_gets_requests(m->service->spec, NULL) &&
+            text_list_has(l->release->ailing, l->release->n_ailing, m->service->id))
+            return true;
+    }
+    return l->watch->phase == PHASE_SUSPECTING || release_meets_outage(l);
+}
+
 /* A command makes many calls, so the revision that was seen last may have grown. */
 void release_follow_history(struct release_look *l, uint64_t seen_number)
 {
@@ -188,10 +201,11 @@ void release_follow_history(struct release_look *l, uint64_t seen_number)
             begin(l, h->entries[i - 1], entry->created_at);
         if (!is_watched(l->release))
             continue;
-        l->release->corrected |=
-            l->watch->phase == PHASE_SUSPECTING && entry->number != l->release->number;
-        if (entry->number != l->release->number)
+        if (entry->number != l->release->number) {
+            release_list_members(l);
+            l->release->corrected |= may_repair(l);
             l->release->n_cleared = l->watch->tried_count = 0;
+        }
         l->watch->step_ms = l->env->now_ms;
         l->release->number = entry->number;
         l->release->batch = entry->batch;

@@ -88,11 +88,14 @@ bool release_doubts_hosts(const struct core_env *env, uint64_t since_ms);
 
 /* ---- tasks.c ---- */
 
-/* Returns when the service may have begun to stop, if that was for the release, as with `up
- * --send`, or it was started again just before. Otherwise returns INT64_MAX. */
+/* Returns when a task of the former version may have begun to stop just before the release, as for
+ * `up --send` or a move. Returns INT64_MAX if none has. The outage of a service that stays stopped,
+ * or of a faulty host, may last, so those do not count. */
 int64_t release_member_stopped_at(const struct release_look *l, const struct release_member *m);
 /* Tells whether the former version did not work. Ask when the release begins. */
 bool release_member_ails(const struct release_look *l, const struct release_member *m);
+/* Tells whether a service that may repair the site waits for the trial of another. */
+bool release_repair_waits(const struct release_look *l);
 bool release_is_under_way(const struct release_look *l);
 /* Tells whether the old tasks may be all that visitors meet, of some service or of all. */
 bool release_awaits_first_tasks(const struct release_look *l);
@@ -123,6 +126,8 @@ void release_end_trial(const struct release_look *l);
 /* ---- visitors.c ---- */
 
 void release_note_baselines(const struct release_look *l, const Skep__HistoryEntry *base);
+/* Tells whether a route fails at present, although its baseline does not say so. */
+bool release_meets_outage(const struct release_look *l);
 enum release_requests release_requests(const struct release_look *l);
 /* Says which requests have failed clearly more often than before the release, or returns NULL. */
 const char *release_failing_requests(const struct release_look *l);

@@ -44,14 +44,18 @@ static bool is_idle(const Skep__Service *s, const Skep__ServiceSpec *spec)
 
 int64_t release_member_stopped_at(const struct release_look *l, const struct release_member *m)
 {
-    const bool active = m->service->run_state == SKEP__RUN_STATE__RUN_ACTIVE;
     int64_t at_ns = INT64_MAX;
     struct store_iter it;
 
+    if (m->service->run_state != SKEP__RUN_STATE__RUN_ACTIVE && !m->changed)
+        return at_ns;
     EACH_TASK (t, l, m, it) {
-        if (t->running_at != 0 && task_state(t) == SKEP__TASK_STATE__TASK_SHUTDOWN &&
+        const Skep__Node *node = store_node(l->env->store, t->node_id);
+
+        if (node != NULL && !release_host_has_fault(node) && t->running_at != 0 &&
+            task_state(t) == SKEP__TASK_STATE__TASK_SHUTDOWN &&
             t->status->applied_at > l->release->started_at - STOPPED_NS &&
-            (active ? t->start_count < m->service->start_count : m->changed))
+            has_version(l, t, m->former))
             at_ns = MIN(at_ns, t->status->applied_at - service_stop_limit_ns(m->former));
     }
     return at_ns;
@@ -69,26 +73,38 @@ bool release_member_ails(const struct release_look *l, const struct release_memb
     EACH_TASK (t, l, m, it) {
         if (!has_version(l, t, m->former))
             continue;
-        /* The update may have stopped it before a new leader's first look. */
-        served |= task_serves(t) ||
-                  (t->running_at != 0 && task_state(t) == SKEP__TASK_STATE__TASK_SHUTDOWN &&
-                   t->status->applied_at >= l->release->started_at);
+        served |= task_serves(t);
         crashes += task_failed(t) && t->status->applied_at > l->release->started_at - CRASHES_NS;
     }
     return !served || crashes > 1;
+}
+
+static bool waits_for_trial(const struct release_look *l, const struct release_member *m)
+{
+    return l->watch->tried_count > 0 && m->changed &&
+           reason_is_dependency(update_reason(m->service->update_status));
+}
+
+bool release_repair_waits(const struct release_look *l)
+{
+    EACH_MEMBER (m, l) {
+        if (l->release->corrected && waits_for_trial(l, m))
+            return true;
+    }
+    return false;
 }
 
 bool release_is_under_way(const struct release_look *l)
 {
     struct store_iter it;
 
+    if (release_repair_waits(l))
+        return true;
     EACH_MEMBER (m, l) {
         if (!m->changed || is_idle(m->service, m->service->spec))
             continue;
         /* A trial stands for the last step, also for the services that wait for it. */
-        if (release_is_on_trial(l, m) ||
-            (l->watch->tried_count > 0 &&
-             reason_is_dependency(update_reason(m->service->update_status))))
+        if (release_is_on_trial(l, m) || waits_for_trial(l, m))
             continue;
         if (service_is_updating(m->service) || service_awaits_promotion(m->service))
             return true;
@@ -130,7 +146,8 @@ bool release_has_advanced(const struct release_look *l, uint64_t within_ms)
 
     EACH_MEMBER (m, l) {
         EACH_TASK (t, l, m, it) {
-            if (t->running_at > since && t->running_at <= l->env->wall_ns && is_new(l, m, t))
+            if (t->running_at > since && t->running_at <= l->env->wall_ns && !task_failed(t) &&
+                is_new(l, m, t))
                 return true;
         }
     }

@@ -17,7 +17,9 @@ void release_look_at_trial(const struct release_look *l, struct release_facts *f
     if (count > l->watch->tried_count)
         l->watch->trial_ms = l->env->now_ms;
     l->watch->tried_count = count;
-    f->trial = count > 0 ? release_trial_requests(l) : TRIAL_NONE;
+    f->trial = count == 0                ? TRIAL_NONE
+               : release_repair_waits(l) ? TRIAL_SOUND
+                                         : release_trial_requests(l);
     f->trial_ms = l->env->now_ms - l->watch->trial_ms;
 }
 

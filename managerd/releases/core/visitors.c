@@ -100,6 +100,16 @@ void release_note_baselines(const struct release_look *l, const Skep__HistoryEnt
     l->release->repairs = failing > 0 && 2 * failing >= all;
 }
 
+bool release_meets_outage(const struct release_look *l)
+{
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        if (v->baseline_ppm <= FAILING_PPM &&
+            recent_baseline_ppm(v->recent, l->env->now_ms) > FAILING_PPM)
+            return true;
+    }
+    return false;
+}
+
 static char *describe(const struct release_look *l, const struct visited *v, struct recent_count c)
 {
     return arena_printf(l->arena,
@@ -116,6 +126,15 @@ static struct recent_count rise_of(const struct release_look *l, const struct vi
     if (v->baseline_ppm > FAILING_PPM)
         return (struct recent_count){ 0 };
     return recent_rise(v->recent, v->baseline_ppm, MAX(w->counted_ms, waits ? w->step_ms : 0));
+}
+
+/* While tasks are replaced, the old ones may be what fails. A rollback to them would be undone, but
+ * a quiet site has too few requests to show that it is worse. */
+static bool is_too_early(const struct release_look *l, const struct visited *v)
+{
+    return recent_since(v->recent, ago(l, RELEASE_CONFIRM_MS)).requests < REQUESTS_MIN &&
+           l->watch->phase_ms > ago(l, RELEASE_WATCH_MS) &&
+           release_has_advanced(l, RELEASE_CONFIRM_MS);
 }
 
 /* A release is sound until a rise shows otherwise. After its rollback, a few failures suffice for
@@ -144,7 +163,8 @@ static enum release_requests requests_of(const struct release_look *l, const str
                    ? REQUESTS_ABSENT
                    : REQUESTS_SOUND;
     }
-    return has_risen && recent_goes_on(v->recent, v->baseline_ppm, ago(l, TREND_MS))
+    return has_risen && recent_goes_on(v->recent, v->baseline_ppm, ago(l, TREND_MS)) &&
+                   (returns || !is_too_early(l, v))
                ? REQUESTS_FAILING
                : REQUESTS_UNCLEAR;
 }

@@ -400,6 +400,29 @@ TEST(a_busy_site_gets_its_release_back_if_the_former_version_serves_nothing)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10075461497740034), NULL).broken, "");
 }
 
+TEST(a_take_back_leaves_a_migration_whose_former_version_hangs)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10064316132648886), NULL).broken, "");
+}
+
+TEST(a_trial_does_not_block_the_repair_that_waits_for_it)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10049651967480069), NULL).broken, "");
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10017375926820117), NULL).broken, "");
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10091234500000821), NULL).broken, "");
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10014149555190073), NULL).broken, "");
+}
+
+TEST(a_move_just_before_a_bad_release_does_not_make_it_a_repair)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10030923363080023), NULL).broken, "");
+}
+
+TEST(a_quiet_site_does_not_blame_a_release_for_its_old_tasks)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(33882326190296), NULL).broken, "");
+}
+
 TEST(a_rollback_without_replicas_proves_no_migration)
 {
     ck_assert_str_eq(mix_run_releases(94100315, NULL).broken, "");

@@ -463,3 +463,53 @@ TEST(chance_failures_make_no_repair)
     ends_as(RELEASE(TAKEN_BACK), "worker");
     has_image("worker", "worker:1");
 }
+
+TEST(the_outage_of_a_replaced_task_makes_no_repair)
+{
+    struct store_iter it;
+
+    per_second = 20;
+    ck_assert(world_task_end(w,
+                             store_service_tasks(w->store, world_service(w, "worker")->id, &it)->id,
+                             SKEP__TASK_STATE__TASK_SHUTDOWN));
+    noise_percent = 100;
+    visit(3);
+    noise_percent = 0;
+    send("web", "reject:2", WEB);
+    ends_as(RELEASE(TAKEN_BACK), "web");
+}
+
+/* A migration breaks the old tasks of a quiet site at about the time when the first new one serves.
+ */
+TEST_LOOP(a_quiet_site_keeps_a_release_whose_old_tasks_fail, 0, 24)
+{
+    const char *web = WEB " replicated.replicas=6 update.parallelism=1";
+    const int start_s = 2 + _i % 4;
+
+    per_second = 1 + _i / 4 % 2;
+    send("web", "web:1", web);
+    visit(40);
+    send("web", arena_printf(&arena, "slow-%d:2", start_s), web);
+    visit(start_s - 1 + _i / 8);
+    broken = "web:1";
+    visit(200);
+    ck_assert_msg(release()->state < RELEASE(TAKEN_BACK), "%s", release()->reason);
+    ck_assert_uint_eq(failing_percent(), 0);
+}
+
+TEST(the_outage_of_a_failed_host_is_not_held_against_the_next_release)
+{
+    struct store_iter it;
+
+    send("db", "db:1",
+         "task.placement.constraints[0].key=node.hostname task.placement.constraints[0].value=n1");
+    ends_as(RELEASE(PASSED), "");
+    report_fault("n1");
+    ck_assert(world_task_end(w, store_service_tasks(w->store, world_service(w, "db")->id, &it)->id,
+                             SKEP__TASK_STATE__TASK_SHUTDOWN));
+    noise_percent = 100;
+    visit(10);
+    send("web", "web:2", WEB);
+    ends_as(RELEASE(FAILED), "the site still fails");
+    has_image("web", "web:2");
+}

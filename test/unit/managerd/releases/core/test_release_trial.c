@@ -421,3 +421,40 @@ TEST(the_former_replica_restarts_in_its_own_version)
     visit(20);
     ck_assert_uint_eq(failing_percent(), 0);
 }
+
+#define STORE SITE " https.routes[0]=b.test:80"
+#define AFTER_STORE " depends_on[0].service=store depends_on[0].condition=HEALTHY"
+
+/* The baseline shows no outage: it is inherited, from before a stop, or unknown. */
+TEST_LOOP(a_trial_does_not_hold_up_the_repair_that_waits_for_it, 0, 3)
+{
+    per_second = 10;
+    send("store", "store:1", STORE);
+    ends_as(RELEASE(PASSED), "");
+    if (_i == 0) {
+        send("web", "web:2", WEB);
+        visit(8);
+        broken = "web:2";
+        visit(4);
+    } else if (_i == 1) {
+        ck_assert_int_eq(world_service_run(w, "worker", true), 0);
+        visit(2);
+        ck_assert_int_eq(world_service_run(w, "worker", false), 0);
+        broken = "web:1";
+        visit(10);
+    } else {
+        protect(false);
+        send("web", "crash-1:2",
+             "https.routes[0]=a.test:80 replicated.replicas=2 update.parallelism=0 "
+             "task.restart.delay=600s");
+        visit(40);
+        protect(true);
+        traffic_deinit(&traffic);
+    }
+    ck_assert_uint_eq(failing_percent(), 100);
+    send("store", "store:2", STORE);
+    send("web", "web:3", WEB AFTER_STORE);
+    visit(25);
+    ck_assert_uint_eq(failing_percent(), 0);
+    ends_as(RELEASE(PASSED), "");
+}
