@@ -330,6 +330,11 @@ TEST(a_clone_of_a_failovers_source_may_replace_its_target)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10003897346230028), NULL).broken, "");
 }
 
+TEST(the_retry_of_a_run_waits_for_a_task_on_a_hung_engine)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10055500000006189), NULL).broken, "");
+}
+
 TEST(a_copy_that_two_merged_records_list_is_pruned_once)
 {
     ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");

@@ -151,7 +151,10 @@ bool restart_hold_over(struct pass *p, const struct slot *s, const Skep__Task *t
     if (t != s->prompt && !pass_elapsed(p, t->meta->created_at, restart_delay_of(p, t)))
         return false;
     int64_t wait_ns = STOP_WAIT_NS + service_request_wait_ns(p->service->spec);
+    const Skep__Schedule *schedule = p->service->spec->schedule;
 
+    if (schedule != NULL && schedule->overlap != SKEP__SCHEDULE__OVERLAP__ALLOW)
+        return !restart_stopping(p, s); /* as the next run would wait */
     for (size_t i = 0; i < s->task_count; i++) {
         const Skep__Task *old = s->tasks[i];
 
