@@ -6,6 +6,7 @@
 #include "common/utf8.h"
 #include "managerd/backups/core/hostnames.h"
 #include "managerd/backups/core/internal.h"
+#include "managerd/backups/core/restore_data.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_use.h"
@@ -46,6 +47,18 @@ static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *up
     return strcmp(step->copy_id, s->source) == 0 || is_same_place(step, upload);
 }
 
+/* Runs are forgotten by type, so an old one can outlast a later restore of the same item. It must
+ * not count as the last one again, or the next backup would take its data to be back. */
+static bool may_be_outdated(const struct store *s, const Skep__BackupRun *restore, const char *path)
+{
+    size_t later = 0;
+
+    EACH_OBJECT (Skep__BackupRun, run, s, SKEP__KIND__KIND_BACKUP_RUN)
+        later += run->type >= RUN(RESTORE) && run->meta->version > restore->meta->version;
+    return later >= BACKUP_RUNS_KEPT &&
+           restore_is_saved(s, backup_record_find(backup_repository(s), path), restore);
+}
+
 Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *s,
                                            const Skep__BackupStep *upload, const char *only_id)
 {
@@ -67,7 +80,8 @@ Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *
             }
         }
     }
-    if (found == NULL)
+    if (found == NULL ||
+        (only_id == NULL && may_be_outdated(s, last, upload->snapshot->item->path)))
         return NULL;
     Skep__BackupSnapshot *restored = arena_dup(a, found->snapshot, sizeof(*restored));
 

@@ -493,6 +493,11 @@ TEST(a_restore_brings_parted_volumes_together)
     ck_assert_str_eq(mix_run_months(UINT64_C(10091240000001097), NULL).broken, "");
 }
 
+TEST(a_recovery_outlasts_the_run_of_a_later_restore)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10088130000034056), NULL).broken, "");
+}
+
 TEST(a_backup_from_before_a_take_over_brings_the_former_data_back)
 {
     ck_assert_str_eq(mix_run_months(UINT64_C(10025102995380059), NULL).broken, "");

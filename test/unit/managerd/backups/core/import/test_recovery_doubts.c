@@ -1,5 +1,6 @@
 /* Tests what a recovery does with backups that may not have the data that its operator wants. */
 #include "managerd/backups/core/identity.h"
+#include "managerd/backups/core/internal.h"
 #include "test/lib/recovery_rig.h"
 
 #define RECORD "records[0].item.type=DUMP records[0].item.path=/skep/dumps/db "
@@ -46,6 +47,27 @@ TEST_LOOP(a_recovery_knows_that_the_newest_dump_is_other_data, 0, ARRAY_LEN(dump
             NULL,
         "%s", run->error);
     ck_assert_str_eq(former != NULL ? former->id : "", dumps[_i].is_suspect ? "good" : "");
+}
+
+/* Later restores may have displaced one of the same volume. Only the second case has a backup. */
+TEST_LOOP(an_old_recovery_does_not_become_the_last_restore_again, 0, 2)
+{
+    Skep__BackupStep *upload = MESSAGE_NEW(&old.arena, backup_step);
+
+    spec_set_all(&upload->base, &old.arena,
+                 "snapshot.item.type=VOLUME snapshot.item.name=data snapshot.item.path=/data");
+    add(&old, MESSAGE_NEW(&old.arena, backup_run),
+        "id=recovery type=RECOVERY started_at=1 steps[0].action=ACTIVATE steps[0].state=DONE "
+        "steps[0].snapshot.item.type=VOLUME steps[0].snapshot.item.name=data");
+    for (int i = 0; i < BACKUP_RUNS_KEPT; i++)
+        add(&old, MESSAGE_NEW(&old.arena, backup_run),
+            arena_printf(&old.arena, "id=other%d type=RESTORE", i));
+    if (_i == 1) {
+        add(&old, MESSAGE_NEW(&old.arena, backup_run), "id=saved started_at=7");
+        edit(&old, KIND(BACKUP_REPOSITORY), "r",
+             "records[0].item.path=/data records[0].succeeded_at=7");
+    }
+    ck_assert_int_eq(backup_last_restored(&old.arena, old.s, upload, NULL) == NULL, _i);
 }
 
 /* ---- the backups of a recovery that has failed ---- */
