@@ -272,7 +272,7 @@ def silence(result, patience=1):
 
 def comparable(text):
     """Blanks what differs between two runs. Lines of progress come in any order and number."""
-    for varying in (r'\b[0-9a-z]{12,}\b', r'\b[mw]\d\b', r'/tmp/\S+', r'\d[\d.:TZ-]*'):
+    for varying in (r'\b([0-9a-z]{12,}|[0-9a-f]{8})\b', r'\b[mw]\d\b', r'/tmp/\S+', r'\d[\d.:TZ-]*'):
         text = re.sub(varying, '…', text)
     return sorted({' '.join(line.split()) for line in text.splitlines()})
 
