@@ -6,6 +6,7 @@
 
 #include "common/message.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "common/text_match.h"
 
 #define CLOCK_SLACK_NS (3600 * TEXT_NS_PER_S)
@@ -112,6 +113,8 @@ static void add_manifest(struct reader *r, const struct stored_snapshot *stored)
         s->run_id = m->run_id;
         const struct stored_snapshot *found = s->item != NULL ? catalog_uploaded(r->c, s) : NULL;
 
+        if (found == NULL && s->item != NULL)
+            LIST_ADD(r->arena, b->removed_count, b->removed_paths, s->item->path);
         if (found == NULL || r->named[found - r->c->stored.items])
             continue;
         r->named[found - r->c->stored.items] = true;
@@ -334,6 +337,11 @@ const Skep__BackupSnapshot *catalog_state_of(const struct catalog_backup *b)
             return b->m.snapshots[i];
     }
     return NULL;
+}
+
+bool catalog_has_lost(const struct catalog_backup *b, const Skep__BackupItem *item)
+{
+    return b != NULL && text_list_has(b->removed_paths, b->removed_count, item->path);
 }
 
 const char *catalog_clock_note(struct arena *a, const struct catalog *c)

@@ -68,7 +68,8 @@ void planner_add_gap(struct planner *p, Skep__BackupItem *item, const char *reas
 void planner_review_age(struct planner *p, const Skep__BackupSnapshot *snapshot);
 /* Returns a clause on how to restore a volume that may be the item under a former name, or NULL. */
 const char *planner_rename_advice(const struct planner *p, const Skep__BackupItem *item);
-/* Notes that a target has no snapshot. It is a gap if the backup has other data of its service. */
+/* Notes that a target has no snapshot. It is a gap unless it exists and is newer than the backup.
+ */
 void planner_lacks(struct planner *p, const struct backup_item *it);
 /* Finds the other data of the stack that the backup lacks, or has only as a dump. */
 void planner_find_gaps(struct planner *p);

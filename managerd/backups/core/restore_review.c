@@ -8,6 +8,7 @@
 #include "managerd/backups/core/revisions.h"
 #include "managerd/backups/core/words.h"
 #include "managerd/model/restores.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 
@@ -102,12 +103,28 @@ const char *planner_rename_advice(const struct planner *p, const Skep__BackupIte
     return NULL;
 }
 
+/* Data may stay as it is only if it exists, and is newer than the backup. Returns why that is not
+ * so, or NULL. A rollback's services do not need a newer volume, even if it is lost. */
+static const char *why_it_cannot_stay(const struct planner *p, const struct catalog_backup *b,
+                                      const struct backup_item *it)
+{
+    if (p->copy != NULL || it->item->disposable)
+        return NULL;
+    if (catalog_has_lost(b, it->item))
+        return "its snapshot was removed from the backup";
+    if (it->volume != NULL && volume_is_gone(p->env->store, it->volume) &&
+        p->q->request->revision == 0)
+        return "it is lost, and the backup does not have it";
+    return NULL;
+}
+
 void planner_lacks(struct planner *p, const struct backup_item *it)
 {
     const struct catalog_backup *b = backup_of(p, it->item);
     const Skep__BackupSnapshot *other = unplaced(p, b, it->item);
     const Skep__BackupGap *gap = gap_for(b, it->item);
     const char *advice = planner_rename_advice(p, it->item);
+    const char *why = why_it_cannot_stay(p, b, it);
 
     if (gap != NULL)
         planner_add_gap(p, it->item,
@@ -119,6 +136,9 @@ void planner_lacks(struct planner *p, const struct backup_item *it)
                          "it may have another name there; stop its service and run 'ctl "
                          "backup restore --at %.12s --volume %s --as %s'",
                          other->run_id, other->item->name, it->item->name));
+    else if (why != NULL)
+        planner_add_gap(p, it->item,
+                        advice != NULL ? arena_printf(p->arena, "%s; %s", why, advice) : why);
     else
         planner_note(p, arena_printf(p->arena, "%s is not in the backup, and stays as it is%s%s.",
                                      it->item->name, advice != NULL ? "; " : "",

@@ -378,6 +378,14 @@ static void restore_volume(struct import *im, const struct backup_item *it)
             "it has the data of another backup, and is not in this one; choose another with --at");
         return;
     }
+    if (has_data && !has_snapshot && is_own(im, it) && !it->item->disposable &&
+        catalog_has_lost(catalog_backup(im->source->catalog, im->source->state->run_id),
+                         it->item)) {
+        part.service_count = 0; /* the services start on the present data */
+        import_add_failure(
+            im, &part, "its snapshot was removed from the backup, so it keeps its present data");
+        return;
+    }
     if (has_data && !has_snapshot) {
         import_note(im, "volume %s keeps its present data, because it has no backup",
                     volume_name(former));

@@ -1,0 +1,88 @@
+/* Tests that a restore fails for data that it leaves out, unless that is newer than the backup. */
+#include "managerd/backups/core/restore.h"
+#include "test/lib/recovery_rig.h"
+
+#define WAL                                                                                        \
+    "task.container.mounts[1].type=VOLUME task.container.mounts[1].target=/w "                     \
+    "task.container.mounts[1].source=wal "
+
+FIXTURE(setup, teardown);
+
+/* Returns the catalog of a backup without a snapshot of wal, which its manifest may name. */
+static struct catalog *back_up_without_wal(bool was_removed)
+{
+    Skep__BackupManifest *m = MESSAGE_NEW(&old.arena, backup_manifest);
+    Skep__BackupSnapshot *own = MESSAGE_NEW(&old.arena, backup_snapshot);
+    struct stored_snapshot stored[4] = { { own, "", "", .manifest = m } };
+    size_t count = 1;
+
+    add_service(&old, "db", IN_STACK("shop") MOUNT("data") WAL);
+    add_volume("data", "a", "db", 1);
+    add_volume("wal", "a", "db", 1);
+    back_up(was_removed ? NULL : "wal");
+    spec_set_all(&own->base, &old.arena, "id=m run_id=first item.path=/skep-manifest");
+    spec_set_all(&m->base, &old.arena,
+                 "run_id=first sequence=1 taken_at=100 claim.cluster_id=former stacks[0]=shop");
+    m->snapshots = snapshots;
+    m->n_snapshots = snapshot_count;
+    for (size_t i = 0; i < snapshot_count; i++) {
+        if (strcmp(snapshots[i]->item->name, "wal") != 0)
+            stored[count++] = (struct stored_snapshot){ snapshots[i], "", "", .complete = true };
+    }
+    return catalog_read(&old.arena, (struct stored_list){ stored, count }, INT64_MAX / 2);
+}
+
+static void restore_in_place(const struct catalog *c)
+{
+    const struct core_env env = { .store = old.s, .wall_ns = old.wall_ns, .prng = &old.prng };
+    const struct restore_query q = { request, c, false };
+
+    request->access = NULL;
+    request->stack = (char *)"shop";
+    ck_assert_msg(restore_plan_request(&env, &old.arena, &q, &run, &error) == 0, "%s",
+                  error.message);
+    ck_assert_str_eq(fetched(), "data@id-a ");
+}
+
+TEST_LOOP(a_volume_whose_snapshot_was_removed_is_not_taken_for_newer, 0, 2)
+{
+    restore_in_place(back_up_without_wal(_i == 1));
+    ck_assert_uint_eq(run->n_gaps, _i);
+    ck_assert_int_eq(has_note("wal is not in the backup, and stays"), _i == 0);
+}
+
+TEST(a_lost_volume_is_not_said_to_stay)
+{
+    const struct catalog *c = back_up_without_wal(false);
+
+    edit(&old, KIND(VOLUME), volume_first_named(old.s, "wal")->id, "missing=true");
+    restore_in_place(c);
+    ck_assert_uint_eq(run->n_gaps, 1);
+    ck_assert_str_eq(run->gaps[0]->item->name, "wal");
+}
+
+TEST_LOOP(a_removed_stack_starts_on_a_volume_whose_snapshot_was_removed_but_fails, 0, 2)
+{
+    struct recovery_source source = { .request = request, .catalog = back_up_without_wal(_i == 1) };
+    Skep__Volume wal = *volume_first_named(old.s, "wal");
+    const struct core_env env = present_env();
+    struct recovery *r = NULL;
+
+    add_node(now, "a");
+    add_repository(now);
+    wal.meta = NULL;
+    add(now, &wal, "");
+    request->access = NULL;
+    request->stack = (char *)"shop";
+    ck_assert_msg(recovery_next_state(now->s, &source, &error) == 0, "%s", error.message);
+    ck_assert_msg(recovery_new(&env, &source, old.s, &r, &error) == 0, "%s", error.message);
+    for (bool last = false; !last;) {
+        last = recovery_fill(r, now->s, now->tx);
+        ck_assert_msg(fixture_apply(now, NULL, NULL) == 0, "%s", now->e.message);
+    }
+    run = (Skep__BackupRun *)message_clone_arena(&now->arena, &recovery_run(r)->base);
+    recovery_free(r);
+    finish_failing_at(SKEP__BACKUP_STEP__ACTION__FETCH, NULL);
+    ck_assert(is_started("db"));
+    ck_assert_int_eq(run->error[0] != '\0', _i);
+}
