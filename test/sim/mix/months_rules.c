@@ -442,18 +442,37 @@ static void check_without_files(struct site *s, const struct attempt *a, enum da
         months_break(s->m, "K12: a restore succeeds without %s", s->watches[d].name);
 }
 
+static bool is_state_for(const struct attempt *a, const struct sim_snapshot *x)
+{
+    const struct note *n = note_of(x);
+
+    return x->state != NULL &&
+           (a->stack == NULL || n->has_service[strcmp(a->stack, "shop") == 0 ? DATA : POSTS]);
+}
+
 /* Returns the newest state that had the attempt's services. */
 static const struct note *state_for(const struct site *s, const struct attempt *a)
 {
     EACH_SNAPSHOT(x, s->m)
     {
-        const struct note *n = note_of(x);
-
-        if (x->state != NULL && is_there(s, x) && n->moment <= a->moment &&
-            (a->stack == NULL || n->has_service[strcmp(a->stack, "shop") == 0 ? DATA : POSTS]))
-            return n;
+        if (is_there(s, x) && note_of(x)->moment <= a->moment && is_state_for(a, x))
+            return note_of(x);
     }
     return NULL;
+}
+
+/* A cluster also expires the backups "that it has inherited in a recovery"
+ * (docs/reference/backups.md). It keeps the states that its own last backups need, which a former
+ * owner does not see. The removed state may be a later one, for which the former owner had let the
+ * earlier ones go. */
+static bool heir_has_removed_state(const struct site *s, const struct attempt *a)
+{
+    EACH_SNAPSHOT(x, s->m)
+    {
+        if (x->remover > s->backups.number && x->counts && site_sees(s, x) && is_state_for(a, x))
+            return true;
+    }
+    return false;
 }
 
 static void check_services(struct site *s, const struct attempt *a)
@@ -466,7 +485,8 @@ static void check_services(struct site *s, const struct attempt *a)
             continue;
         /* Another owner may have let all states of this cluster with the stack expire. */
         if (state != NULL ? state->has_service[d]
-                          : site_newest(s, d, a->moment) != NULL && !s->m->was_taken_back)
+                          : site_newest(s, d, a->moment) != NULL && !s->m->was_taken_back &&
+                                !heir_has_removed_state(s, a))
             months_break(s->m, "K9: %s does not come back with its backup: %s",
                          months_data[d].service, error_of(s, a));
     }

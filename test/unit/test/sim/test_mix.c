@@ -498,6 +498,17 @@ TEST(a_recovery_outlasts_the_run_of_a_later_restore)
     ck_assert_str_eq(mix_run_months(UINT64_C(10088130000034056), NULL).broken, "");
 }
 
+TEST(a_restore_fails_for_a_volume_whose_backups_the_next_owner_has_removed)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10023595618447448), NULL).broken, "");
+}
+
+TEST(the_next_owner_need_not_keep_a_state_for_a_former_one)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10073500000040192), NULL).broken, "");
+    ck_assert_str_eq(mix_run_months(UINT64_C(10066858193360070), NULL).broken, "");
+}
+
 TEST(a_backup_from_before_a_take_over_brings_the_former_data_back)
 {
     ck_assert_str_eq(mix_run_months(UINT64_C(10025102995380059), NULL).broken, "");
