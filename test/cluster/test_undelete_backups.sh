@@ -21,6 +21,7 @@ check "a repository" ctl backup configure "${access[@]}" --schedule off
 check "a backup" ctl backup run pics || finish
 real=$(newest_backup)
 check "an accident" compose_in pics down -v --yes
+says "a restore names the newer data" "volume undelete pics" ctl backup restore --stack pics --dry-run
 check "a new volume" project_up pics
 give_note pics_web junk
 check "a backup of it" ctl backup run pics
@@ -34,4 +35,19 @@ says_not "which raises no alarm" 'other data' ctl backup run pics
 refuses "a pipe cannot say yes" 'pics is protected' piped_yes
 check "--yes can" ctl backup rm --yes pics_up
 says "the good backup stays" "$real" ctl backup ls -q pics_up
+
+project_file pics <<'END'
+x-skep: {protect: true}
+services:
+  web: {<<: *keeper, network_mode: none, volumes: ["files:/data"]}
+volumes: {files: }
+END
+check "the rename of the volume begins" compose_in pics down --yes
+check "export" ctl backup export pics_up "$outside/up.tar"
+check "import" ctl backup import pics_files "$outside/up.tar"
+check "the project runs on the new volume" project_up pics
+check "the former one is deleted" ctl volume rm --yes pics_up
+says_not "undelete would not help now" 'undelete' ctl backup run pics
+check "accept" ctl backup accept pics_files
+eventually 20 "that ends the problem" is_calm
 finish

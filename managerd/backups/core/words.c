@@ -6,6 +6,7 @@
 #include "managerd/backups/core/identity.h"
 #include "managerd/model/restores.h"
 #include "managerd/store/each.h"
+#include "managerd/store/volume_index.h"
 
 const char *backup_snapshot_text(struct arena *a, const Skep__BackupSnapshot *s)
 {
@@ -42,12 +43,30 @@ const char *backup_item_word(struct arena *a, const Skep__BackupItem *item)
     return quoted(a, arena_printf(a, "%s@%s", item->name, item->hostname));
 }
 
+/* `undelete` brings a volume back under its own name, which a service no longer mounts after a
+ * rename. */
+const char *backup_deleted_stack(const struct store *s, const Skep__BackupSnapshot *snapshot,
+                                 const char *name)
+{
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        for (size_t i = 0; snapshot->source[0] != '\0' && i < v->n_copies; i++) {
+            const Skep__VolumeCopy *c = v->copies[i];
+
+            if (volume_copy_is_deleted(c) && strcmp(c->identity, snapshot->source) == 0 &&
+                (v->anonymous || strcmp(volume_name(v), name) == 0))
+                return c->deletion->stack;
+        }
+    }
+    return NULL;
+}
+
 const char *backup_change_advice(struct arena *a, const struct store *s,
                                  const Skep__BackupRecord *record)
 {
     const Skep__BackupItem *item = record->item;
     const Skep__BackupSnapshot *former = record->former;
     const char *name = quoted(a, item->name), *way;
+    const char *stack = backup_deleted_stack(s, former, item->name);
 
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
         way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
@@ -56,17 +75,11 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
         way =
             arena_printf(a, "Bring it back with 'ctl backup restore --volume %s --at %.12s'%s",
                          backup_item_word(a, item), former->run_id, restore_also_text(a, s, item));
-    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
-        for (size_t i = 0; former->source[0] != '\0' && i < v->n_copies; i++) {
-            const Skep__VolumeCopy *c = v->copies[i];
-
-            if (volume_copy_is_deleted(c) && strcmp(c->identity, former->source) == 0)
-                way = arena_printf(a,
-                                   "The deleted volume is newer: bring it back with 'ctl volume "
-                                   "undelete %s' (--since chooses among several removals)",
-                                   c->deletion->stack);
-        }
-    }
+    if (stack != NULL)
+        way = arena_printf(a,
+                           "The deleted volume is newer: bring it back with 'ctl volume undelete "
+                           "%s' (--since chooses among several removals)",
+                           stack);
     return arena_printf(
         a,
         "The last backup of the former data, of %s, is kept. %s, or run 'ctl "

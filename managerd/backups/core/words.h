@@ -14,6 +14,10 @@ const char *backup_item_word(struct arena *a, const Skep__BackupItem *item);
 /* Says what has become of the former data, after the name of its item. */
 const char *backup_change_text(const Skep__BackupSnapshot *former, uint64_t size_bytes,
                                const Skep__BackupFiles *files);
+/* Returns the stack whose `volume undelete` gives the volume with this name a later state of the
+ * snapshot's data, or NULL. */
+const char *backup_deleted_stack(const struct store *s, const Skep__BackupSnapshot *snapshot,
+                                 const char *name);
 /* Says what an operator can do about record->former. */
 const char *backup_change_advice(struct arena *a, const struct store *s,
                                  const Skep__BackupRecord *record);

@@ -145,8 +145,14 @@ static void review_part(struct import *im, const struct restore_part *part)
 {
     const Skep__BackupSnapshot *s = part->snapshot, *state = im->source->state;
     const struct catalog_backup *b = catalog_backup(im->source->catalog, s->run_id);
+    const char *deleted = backup_deleted_stack(im->env->store, s, s->item->name);
     char age[TEXT_SHORT_MAX];
 
+    if (deleted != NULL)
+        import_note(im,
+                    "the deleted volume %s is newer than this backup; 'ctl volume undelete %s' "
+                    "brings it back, and sets the restored data aside",
+                    s->item->name, deleted);
     if (s->item->type == TYPE(IMAGE) || strcmp(s->run_id, state->run_id) == 0 || b == NULL)
         return;
     if (b > catalog_backup(im->source->catalog, state->run_id))
