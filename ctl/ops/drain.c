@@ -68,7 +68,7 @@ static const char *task_text(const struct survey *s, const Skep__Task *t, const 
         return "stops with the task whose network it shares";
     if (is_global(service))
         return "stops last";
-    if (t->desired_state == STATE(COMPLETE))
+    if (t->desired_state == STATE(COMPLETE) && s->status.node->drain_deadline != 0)
         return "may finish until the deadline";
     return "waiting for its turn";
 }

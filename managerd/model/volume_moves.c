@@ -2,10 +2,18 @@
 
 #include <string.h>
 
+#include "common/model/host_shutdown.h"
+#include "common/model/node.h"
 #include "common/model/service.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
+
+#define NS_PER_MS INT64_C(1000000)
+
+/* The move has to stop the tasks before the deadline does, because only a move starts them again
+ * whatever their restart policy. */
+enum { DEADLINE_LEAD_MS = 1000 };
 
 bool volume_follows_drain(const struct store *s, const Skep__Volume *v)
 {
@@ -46,6 +54,26 @@ bool volume_keeps_task(const struct store *s, const Skep__Task *t)
             return true;
     }
     return false;
+}
+
+uint64_t volume_job_wait_ms(const struct store *s, const Skep__Volume *v, int64_t wall_ns)
+{
+    const Skep__Node *node = store_node(s, v->holder->node_id);
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    if (!node_is_drained(node) || node_is_shutting_down(node))
+        return 0;
+    int64_t left_ms = (node->drain_deadline - wall_ns) / NS_PER_MS - DEADLINE_LEAD_MS;
+
+    if (left_ms <= 0)
+        return 0;
+    const struct volume_tasks tasks = volume_tasks_on(&a, s, volume_name(v), node->id);
+
+    for (size_t i = 0; i < tasks.count; i++) {
+        if (tasks.items[i]->desired_state == SKEP__TASK_STATE__TASK_COMPLETE)
+            return (uint64_t)left_ms;
+    }
+    return 0;
 }
 
 bool volume_moves_for(const struct store *s, const Skep__Task *t)

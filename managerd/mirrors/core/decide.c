@@ -213,7 +213,9 @@ static void judge_standby(struct look *l, struct mirror_facts *f)
     else if (wished ? same(m->wished_node_id, node->id)
                     : (leaves || (is_better && !node_unfit_for_tasks(node))) &&
                           look_reached(l, l->memo->retry_ms))
-        f->wants_change |= mirror_holds_tasks(m) || !volume_is_in_transit(l);
+        f->wants_change |=
+            mirror_holds_tasks(m) ||
+            (!volume_is_in_transit(l) && (wished || is_better || !volumes_await_job(l)));
 }
 
 /* The tasks go on while their next host pulls, unless their own is shutting down. */

@@ -167,6 +167,8 @@ void decide_step(struct look *l);
 /* ---- volumes.c ---- */
 
 bool volumes_are_in_use(const struct look *l);
+/* Tells whether a drain lets a job on the volumes finish; the core then runs again in time. */
+bool volumes_await_job(const struct look *l);
 /* Adds the draft to tx if it has changed, and the volumes that do not agree with it. */
 void volumes_commit(const struct look *l, struct store_tx *tx);
 

@@ -3,6 +3,7 @@
 #include "common/model/deleted_data.h"
 #include "managerd/mirrors/core/internal.h"
 #include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_moves.h"
 
 #define PHASE(name) SKEP__VOLUME_OPERATION__PHASE__##name
 
@@ -13,6 +14,19 @@ bool volumes_are_in_use(const struct look *l)
                             l->m->active_node_id)
                 .count > 0)
             return true;
+    }
+    return false;
+}
+
+bool volumes_await_job(const struct look *l)
+{
+    for (size_t i = 0; i < l->volumes.count; i++) {
+        uint64_t wait_ms = volume_job_wait_ms(l->env->store, l->volumes.items[i], l->env->wall_ns);
+
+        if (!look_reached(l, l->env->now_ms + wait_ms)) {
+            l->k->watches_tasks = true;
+            return true;
+        }
     }
     return false;
 }

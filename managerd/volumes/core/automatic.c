@@ -54,7 +54,8 @@ static bool source_has_room(const struct round *o, const Skep__Volume *v,
     for (size_t i = 0; i < o->r->busy_count; i++) {
         const Skep__VolumeOperation *op = o->r->busy[i]->operation;
 
-        count += op->type == type && strcmp(op->source->node_id, v->holder->node_id) == 0;
+        count += op->type == type && strcmp(op->source->node_id, v->holder->node_id) == 0 &&
+                 !run_memo(o->r, o->r->busy[i])->awaits_job;
     }
     for (size_t i = 0; i < o->begun_count; i++)
         count += o->begun[i].type == type && strcmp(o->begun[i].source, v->holder->node_id) == 0;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/model/node.h"
+#include "managerd/model/volume_moves.h"
 #include "managerd/volumes/core/internal.h"
 
 static const Skep__Service *project_user(const struct store *s, const Skep__Volume *v)
@@ -52,6 +53,28 @@ bool convoy_waits(struct run *r, const Skep__Volume *v)
         if (!run_memo(r, other)->is_copied && is_companion(r->env->store, v, other) &&
             run_in_use(r, other, node_id))
             return run_in_use(r, v, node_id);
+    }
+    return false;
+}
+
+bool convoy_awaits_job(struct run *r, const Skep__Volume *v)
+{
+    const Skep__VolumeOperation *op = v->operation;
+
+    if (op->type != VOLUME_TYPE(MOVE) || !op->automatic || op->holds_tasks)
+        return false;
+    for (size_t i = 0; i < r->busy_count; i++) {
+        const Skep__Volume *other = r->busy[i];
+
+        if (strcmp(other->operation->id, op->id) != 0 &&
+            !(is_companion(r->env->store, v, other) && run_in_use(r, v, v->holder->node_id)))
+            continue;
+        uint64_t wait_ms = volume_job_wait_ms(r->env->store, other, r->env->wall_ns);
+
+        if (!run_reached(r, r->env->now_ms + wait_ms)) {
+            r->m->watches_tasks = true;
+            return true;
+        }
     }
     return false;
 }

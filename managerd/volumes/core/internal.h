@@ -22,6 +22,7 @@ struct memo {
     struct id failed_on; /* the target of the last one that failed */
     bool awaits_images;  /* its move waits for nothing else */
     bool is_copied;      /* its move could stop the tasks now */
+    bool awaits_job;     /* but it does not, and leaves its turn to other volumes */
     uint64_t changed_in; /* the last run that changed the volume */
     UT_hash_handle hh;
 };
@@ -153,5 +154,7 @@ void automatic_run(struct run *r);
 bool convoy_is_forming(const struct run *r, const Skep__Volume *v);
 /* Tells whether v's move lets its tasks run until such a copy is complete. */
 bool convoy_waits(struct run *r, const Skep__Volume *v);
+/* Tells whether v's move lets its tasks run until a job on the convoy's data has finished. */
+bool convoy_awaits_job(struct run *r, const Skep__Volume *v);
 
 #endif

@@ -468,9 +468,13 @@ void operation_advance(struct run *r, const Skep__Volume *v)
     run_memo(r, v)->awaits_images = done && !has_images && error == NULL;
     bool has_paths = error != NULL || paths_ready(r, v, &error);
     done = done && has_images && has_paths;
-    for (size_t i = 0; i < count; i++)
+    bool awaits_job = done && error == NULL && convoy_awaits_job(r, v);
+
+    for (size_t i = 0; i < count; i++) {
         run_memo(r, members[i])->is_copied = done && !op->holds_tasks;
-    done = done && (op->holds_tasks || !convoy_waits(r, v));
+        run_memo(r, members[i])->awaits_job = awaits_job;
+    }
+    done = done && !awaits_job && (op->holds_tasks || !convoy_waits(r, v));
     if (error == NULL && done && op->type == VOLUME_TYPE(MOVE) && !op->holds_tasks)
         error = plan_trouble(r, v);
     for (size_t i = 0; i < count && (done || error != NULL); i++) {

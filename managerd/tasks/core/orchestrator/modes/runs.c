@@ -79,7 +79,9 @@ static void end_run(struct pass *p, Skep__ScheduleRun *run, Skep__ScheduleRun__S
 
     run->task_id = last->id;
     if (state == SKEP__SCHEDULE_RUN__STATE__FAILED && error[0] == '\0' && !task_ended_itself(last))
-        error = "its node went down, or was drained or removed";
+        error = task_follows_volume(p, last) && !lost_host(p, last)
+                    ? "it was stopped for the move of a volume"
+                    : "its node went down, or was drained or removed";
     run->error =
         arena_printf(&p->o->scratch, "%.*s", (int)text_prefix(error, ERROR_WIDTH_MAX), error);
     if (task_ended_itself(last) && last->status->container != NULL)

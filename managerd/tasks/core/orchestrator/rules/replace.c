@@ -92,6 +92,17 @@ static void return_to_former(struct pass *p, struct slot *s)
     new_task(p, s, &plan);
 }
 
+/* The move of a volume ends with a start, whatever the restart policy says. Only a job that must
+ * not be repeated keeps to its policy, because it may have done half of its work. */
+static bool starts_after_move(struct pass *p, const Skep__Task *t)
+{
+    if (task_has_ended(t) || !task_follows_volume(p, t))
+        return false;
+    return !service_is_job(p->service->spec) ||
+           t->status->state < SKEP__TASK_STATE__TASK_STARTING ||
+           !restart_is_at_most_once(p, revision_after(p, t));
+}
+
 void replace_ended(struct pass *p, struct slot *s)
 {
     if (!s->touched && s->successor == NULL && pass_room(p))
@@ -112,11 +123,10 @@ void replace_ended(struct pass *p, struct slot *s)
                    (s->stale_count > 0 && failed != NULL &&
                     ((!settings_start_first(p) && !settings_allow_handover(p)) ||
                      service_task_stale(p, failed) || outlived(p, s, failed)));
-    /* A move ends with a start, whatever the restart policy says. */
-    bool moves = failed != NULL && !task_has_ended(failed) && task_follows_volume(p, failed);
 
     if (failed != NULL && !covered &&
-        (moves || restart_allowed_under(p, s, failed, revision_after(p, failed))))
+        (starts_after_move(p, failed) ||
+         restart_allowed_under(p, s, failed, revision_after(p, failed))))
         replace(p, s, failed);
     for (size_t i = 0; p->awaited == NULL && i < s->task_count; i++) {
         const Skep__Task *t = s->tasks[i];

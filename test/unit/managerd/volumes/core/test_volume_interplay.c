@@ -287,3 +287,82 @@ TEST(so_does_a_copy_that_a_move_has_left)
     left->role = SKEP__VOLUME_COPY__ROLE__MOVED_AWAY;
     ck_assert_ptr_eq(volume_best_copy(w->store, v), left);
 }
+
+/* ---- jobs ---- */
+
+#define SECONDS(n) (INT64_C(1000000000) * (n))
+#define JOB_OF_25_S                                                                                \
+    " replicated_job.max_concurrent=1 task.container.image=exit-25:1 "                             \
+    "task.restart.condition=RESTART_NONE task.container.mounts[0].read_only=true" DATA
+
+static void start_report(const char *assignments)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    create("report", arena_printf(&a, "schedule.expression=@yearly%s", assignments));
+    ck_assert_int_eq(world_service_trigger(w, "report"), 0);
+    run_ms(2000);
+}
+
+static size_t task_count(const char *name)
+{
+    return store_service_task_count(w->store, world_service(w, name)->id);
+}
+
+static const Skep__ScheduleRun *first_run(void)
+{
+    return world_service(w, "report")->schedule_status->runs[0];
+}
+
+/* The job may need the project's database too. Other volumes do not wait for it. */
+TEST(a_drain_with_a_deadline_lets_a_job_finish_before_its_volume_moves)
+{
+    create("shop_web", SPEC_OF_PROJECT " task.container.image=web:1" DATA "att");
+    create("shop_db", SPEC_OF_PROJECT " task.container.image=db:1" DATA "data");
+    create("other", DATA "other");
+    start_report(JOB_OF_25_S "att");
+    world_node_drain_within(w, "n0", SECONDS(120));
+    run_ms(18 * 1000);
+    ck_assert_str_ne(volume("other")->holder->node_id, "n0");
+    ck_assert_str_eq(disks_writer(d, "att"), "n0");
+    ck_assert_str_eq(disks_writer(d, "data"), "n0");
+    run_ms(20 * 1000);
+    ck_assert_int_eq(first_run()->state, SKEP__SCHEDULE_RUN__STATE__SUCCEEDED);
+    ck_assert_uint_eq(task_count("report"), 1);
+    ck_assert_str_ne(volume("att")->holder->node_id, "n0");
+    ck_assert_str_ne(volume("data")->holder->node_id, "n0");
+}
+
+/* The cases are a move, a drain, and a drain whose deadline is too short. */
+TEST_LOOP(a_move_does_not_repeat_a_run_without_restarts, 0, 3)
+{
+    create("db", "task.restart.condition=RESTART_NONE" DATA "data");
+    start_report(JOB_OF_25_S "data");
+    if (_i == 0)
+        ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    else if (_i == 1)
+        world_node_availability(w, "n0", DRAIN);
+    else
+        world_node_drain_within(w, "n0", SECONDS(10));
+    run_ms(60 * 1000);
+    ck_assert_uint_eq(task_count("report"), 1);
+    ck_assert_int_eq(first_run()->state, SKEP__SCHEDULE_RUN__STATE__FAILED);
+    ck_assert_str_eq(first_run()->error, "it was stopped for the move of a volume");
+    ck_assert_str_eq(disks_writer(d, "data"), "n1");
+}
+
+/* Compose's `no` promises less than the condition none. */
+TEST_LOOP(a_move_repeats_a_job_only_if_its_policy_allows_that, 0, 3)
+{
+    static const char *const policies[] = { "may_exit=false", "may_exit=true",
+                                            "condition=RESTART_ON_FAILURE" };
+    CLEANUP_ARENA struct arena a = { 0 };
+
+    create("db", DATA "data");
+    create("job",
+           arena_printf(&a, "replicated_job.total_completions=1" JOB_OF_25_S "data task.restart.%s",
+                        policies[_i]));
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_ms(60 * 1000);
+    ck_assert_uint_eq(task_count("job"), _i == 0 ? 1 : 2);
+}

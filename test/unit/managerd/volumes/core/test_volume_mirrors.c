@@ -33,6 +33,22 @@ TEST(jobs_and_readers_follow_the_data)
     ck_assert_str_eq(volume("work")->mirror_id, the_mirror()->id);
 }
 
+TEST(a_drain_with_a_deadline_lets_a_job_finish_before_its_mirror_changes_sides)
+{
+    deploy("db", MIRROR DATA);
+    run_s(6);
+    deploy("job", "replicated_job.total_completions=1 task.container.image=exit-25:1" DATA MOUNT(
+                      0) "read_only=true");
+    run_s(3);
+    const char *host = active();
+
+    world_node_drain_within(&w, host, INT64_C(120) * 1000000000);
+    run_s(15);
+    ck_assert_str_eq(active(), host);
+    run_s(15);
+    ck_assert_str_ne(active(), host);
+}
+
 TEST(a_project_starts_where_its_anonymous_volumes_can_be_mirrored)
 {
     deploy("other", SHOP_MIRROR DATA " replicated.replicas=1");
