@@ -251,7 +251,7 @@ static bool fake_backup(struct fake *k, const struct client_wire *w, struct clie
 {
     if ((w->method < METHOD(BACKUP_CONFIGURE) || w->method > METHOD(BACKUP_RESTORE)) &&
         w->method != METHOD(BACKUP_REMOVE) && w->method != METHOD(VOLUME_VERIFY) &&
-        w->method != METHOD(VOLUME_FAILOVER))
+        w->method != METHOD(VOLUME_FAILOVER) && w->method != METHOD(VOLUME_MOVE))
         return false;
     k->sent_backup = message_clone_arena(&k->arena, w->body);
     if (k->backup_answer != NULL)
@@ -321,6 +321,19 @@ static void fake_logs_read(struct fake *k, const Skep__LogsReadRequest *q, struc
     }
 }
 
+static void fake_volume_progress(struct fake *k, const Skep__VolumeProgressRequest *r,
+                                 struct client_flight *f)
+{
+    Skep__VolumeProgressResponse out = SKEP__VOLUME_PROGRESS_RESPONSE__INIT;
+
+    for (size_t i = 0; i < k->object_count; i++) {
+        if (k->objects[i]->object_case == SKEP__OBJECT__OBJECT_VOLUME &&
+            strcmp(k->objects[i]->volume->id, r->id) == 0)
+            out.volume = k->objects[i]->volume;
+    }
+    answer(f, &out.base);
+}
+
 static void fake_rest(struct fake *k, const struct client_wire *w, struct client_flight *f)
 {
     if (fake_cluster_update(k, w, f))
@@ -352,6 +365,8 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         fake_logs_open(k, (const Skep__LogsOpenRequest *)w->body, f);
     } else if (w->method == SKEP__METHOD__METHOD_LOGS_READ) {
         fake_logs_read(k, (const Skep__LogsReadRequest *)w->body, f);
+    } else if (w->method == SKEP__METHOD__METHOD_VOLUME_PROGRESS) {
+        fake_volume_progress(k, (const Skep__VolumeProgressRequest *)w->body, f);
     } else if (!fake_file(k, w, f) && !fake_backup(k, w, f)) {
         refuse(f, ERR_UNSUPPORTED, "not faked");
     }

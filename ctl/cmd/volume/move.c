@@ -23,6 +23,7 @@ struct follower {
     const Skep__VolumeOperation *operation; /* likewise */
     int tasks_status;                       /* the exit status that the moved tasks call for */
     const char *error;                      /* of the operation, once it has ended */
+    bool left_standby;                      /* the former data has become the standby copy */
 };
 
 static const char *name_of(const Skep__Volume *v)
@@ -101,7 +102,11 @@ static int look_at_operation(struct watch *w, struct context *scratch, struct er
         show(f, p);
         return 0;
     }
+    const Skep__VolumeCopy *standby = volume_standby(p->volume);
+
     w->done = true;
+    f->left_standby = !is_failover(f->operation) && standby != NULL &&
+                      strcmp(host_of(standby->host), host_of(f->operation->source)) == 0;
     if (is_ours(f, p->volume->last_move))
         f->error = arena_strdup(&f->c->arena, p->volume->last_move->error);
     else if (strcmp(host_of(p->volume->holder), host_of(f->operation->target)) != 0)
@@ -176,6 +181,11 @@ static int conclude(const struct follower *f, bool cancelled)
         (void)fprintf(f->c->out, "Volume %s stays on node %s.\n", name, host_of(op->source));
     else if (volume_is_missing(f->volume) || volume_is_change_of_sides(op))
         (void)fprintf(f->c->out, "Volume %s is now on node %s.\n", name, host_of(op->target));
+    else if (f->left_standby)
+        (void)fprintf(f->c->out,
+                      "Volume %s is now on node %s. Its former data on node %s has become its "
+                      "standby copy.\n",
+                      name, host_of(op->target), host_of(op->source));
     else
         (void)fprintf(
             f->c->out,

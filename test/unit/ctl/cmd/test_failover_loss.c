@@ -122,6 +122,33 @@ TEST(a_repeated_request_may_find_the_failover_ended)
     expect(0, answer);
 }
 
+/* The volume has come from n2, and the manager has finished the move. */
+TEST_LOOP(a_move_says_what_has_become_of_the_former_data, 0, 2)
+{
+    Skep__VolumeMoveResponse answer = SKEP__VOLUME_MOVE_RESPONSE__INIT;
+    Skep__VolumeOperation move = SKEP__VOLUME_OPERATION__INIT;
+
+    data_situation_store(
+        &f, &(struct data_situation){ .volume = _i == 0 ? COPY(0, "STANDBY", "n2", NEWER)
+                                                        : COPY(0, "MOVED_AWAY", "n2", NEWER) });
+    data_situation_serve(&f, &manager);
+    Skep__Volume v = *(const Skep__Volume *)store_first(f.s, SKEP__KIND__KIND_VOLUME);
+
+    move.id = (char *)"move";
+    move.source = v.copies[0]->host;
+    move.target = v.holder;
+    v.operation = &move;
+    answer.volume = &v;
+    manager.backup_answer = &answer.base;
+    struct result r =
+        fake_run(&manager, (const char *const[]){ "volume", "move", "shop_data", "n1", NULL });
+
+    ck_assert_msg(
+        strstr(r.out, _i == 0 ? "has become its standby copy" : "until 'ctl volume prune'") != NULL,
+        "%s%s", r.out, r.err);
+    result_free(&r);
+}
+
 static int lose_answer(void *ctx, const struct client_request *r, ProtobufCMessage **ret,
                        struct err *e)
 {
