@@ -183,9 +183,8 @@ static const char *standby_text(struct printer *p, const json_t *volume)
             &p->arena,
             "it would fail over to its standby copy on %s, taken %s; later writes would be lost",
             node, ago(p, copy));
-    return arena_printf(
-        &p->arena, "its standby copy on %s was taken %s; `ctl volume failover %s` would use it",
-        node, ago(p, copy), json_member_text(volume, "Name"));
+    /* Only the leader knows what a failover needs first. It says that for the tasks that wait. */
+    return arena_printf(&p->arena, "its standby copy on %s was taken %s", node, ago(p, copy));
 }
 
 static void print_volume(struct printer *p, const json_t *v)

@@ -9,6 +9,7 @@
 #include "managerd/model/restores.h"
 #include "managerd/model/unheard.h"
 #include "managerd/model/volume_identity.h"
+#include "managerd/model/volume_plan.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/model/mirrors.h"
 
@@ -71,6 +72,7 @@ const Skep__Node *volume_awaited_node(const struct store *s, const Skep__Volume 
 
 struct ways {
     struct arena *arena;
+    const struct core_env *env;
     const struct store *store;
     const Skep__Volume *volume;
     const char *ref; /* NAME@HOST */
@@ -103,25 +105,36 @@ static const char *when(const struct ways *w, int64_t at_ns)
 /* Beside a mirror's copy, the command without --from would mean that one. */
 static void add_copy(struct ways *w, bool beside_mirror)
 {
-    const Skep__VolumeCopy *c = volume_best_copy(w->store, w->volume);
+    /* The scheduler asks about its drafts, which a plan would take for other volumes. */
+    const Skep__Volume *v = store_volume(w->store, w->volume->id);
+    const Skep__VolumeCopy *c = v != NULL ? volume_best_copy(w->store, v) : NULL;
 
-    if (c == NULL || (strcmp(c->host->node_id, w->volume->holder->node_id) == 0 &&
+    if (c == NULL || (strcmp(c->host->node_id, v->holder->node_id) == 0 &&
                       node_is_down(store_node(w->store, c->host->node_id))))
         return;
+    const bool superseded = c->role == ROLE(SUPERSEDED), named = superseded || beside_mirror;
+    const char *command = arena_printf(w->arena, "ctl volume failover %s%s%.12s", w->ref,
+                                       named ? " --from " : "", named ? c->id : "");
     /* The time of a superseded copy does not tell how old its data is. */
-    if (c->role == ROLE(SUPERSEDED))
-        add(w, 0,
-            arena_printf(w->arena,
-                         "run 'ctl volume failover %s --from %.12s' to use the superseded copy on "
-                         "%s, which may have other data",
-                         w->ref, c->id, c->host->hostname));
+    const int64_t taken_at = superseded ? 0 : c->taken_at;
+    const char *copy =
+        superseded ? arena_printf(w->arena, "the superseded copy on %s, which may have other data",
+                                  c->host->hostname)
+                   : arena_printf(w->arena, "the %s copy on %s from %s",
+                                  c->role == ROLE(STANDBY) ? "standby" : "earlier",
+                                  c->host->hostname, when(w, taken_at));
+    struct plan p = plan_gather(w->env, w->arena, v);
+    struct err e = { 0 };
+
+    /* A refusal asks for advice in turn, but here only about a volume that has no copy. */
+    p.from = named ? c : NULL;
+    if (plan_failover(&p, &e) == 0)
+        add(w, taken_at, arena_printf(w->arena, "run '%s' to use %s", command, copy));
+    else if (p.first_step != NULL)
+        add(w, taken_at,
+            arena_printf(w->arena, "%s and then run '%s' to use %s", p.first_step, command, copy));
     else
-        add(w, c->taken_at,
-            arena_printf(w->arena,
-                         "run 'ctl volume failover %s%s%.12s' to use the %s copy on %s from %s",
-                         w->ref, beside_mirror ? " --from " : "", beside_mirror ? c->id : "",
-                         c->role == ROLE(STANDBY) ? "standby" : "earlier", c->host->hostname,
-                         when(w, c->taken_at)));
+        add(w, taken_at, arena_printf(w->arena, "resolve this (%s) to use %s", e.message, copy));
 }
 
 static void add_remnant(struct ways *w, const Skep__Mirror *m)
@@ -257,17 +270,18 @@ static char *list_ways(struct ways *w, size_t length_max)
     return text;
 }
 
-char *volume_advice(struct arena *a, const struct store *s, const Skep__Volume *v, int64_t now_ns)
+char *volume_advice(struct arena *a, const struct core_env *env, const Skep__Volume *v,
+                    int64_t now_ns)
 {
-    struct ways w = { .arena = a, .store = s, .volume = v, .now_ns = now_ns };
+    struct ways w = { .arena = a, .env = env, .store = env->store, .volume = v, .now_ns = now_ns };
 
     return list_ways(&w, SIZE_MAX);
 }
 
-int volume_advise(const struct store *s, const Skep__Volume *v, int rc, struct err *e)
+int volume_advise(const struct core_env *env, const Skep__Volume *v, int rc, struct err *e)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    struct ways w = { .arena = &a, .store = s, .volume = v };
+    struct ways w = { .arena = &a, .env = env, .store = env->store, .volume = v };
 
     if (e == NULL)
         return rc;
@@ -275,7 +289,7 @@ int volume_advise(const struct store *s, const Skep__Volume *v, int rc, struct e
     static const char warning[] = "; that node " UNHEARD_WARNING;
     const char *ways = list_ways(&w, room - 1);
     bool warns = v->mirror_id[0] == '\0' && strlen(ways) + sizeof(warning) <= room &&
-                 node_reason(store_node(s, v->holder->node_id)) == REASON(NODE_DOWN);
+                 node_reason(store_node(env->store, v->holder->node_id)) == REASON(NODE_DOWN);
 
     (void)snprintf(e->message + used, room, "%s%s", ways, warns ? warning : "");
     return rc;

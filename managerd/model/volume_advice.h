@@ -17,8 +17,10 @@ const Skep__Node *volume_awaited_node(const struct store *s, const Skep__Volume 
 
 /* Returns "run 'A' to …, or run 'B' to …". It gives ages, or times if now_ns is 0: a text that is
  * stored must not change with the clock. */
-char *volume_advice(struct arena *a, const struct store *s, const Skep__Volume *v, int64_t now_ns);
+char *volume_advice(struct arena *a, const struct core_env *env, const Skep__Volume *v,
+                    int64_t now_ns);
 /* Appends the best ways, as many as fit, to the message of an error that is set. Returns rc. */
-int volume_advise(const struct store *s, const Skep__Volume *v, int rc, struct err *e) MUST_CHECK;
+int volume_advise(const struct core_env *env, const Skep__Volume *v, int rc,
+                  struct err *e) MUST_CHECK;
 
 #endif

@@ -159,7 +159,7 @@ static int check_needs(const struct check *c, struct err *e)
         const Skep__Volume *v = c->needs.items[i].volume;
 
         if (is_on(v, node))
-            return volume_advise(c->env.store, v,
+            return volume_advise(&c->env, v,
                                  err_set(e, ERR_PRECONDITION,
                                          "volume %s is on %s, which is down; bring the node back, "
                                          "or ",

@@ -290,13 +290,13 @@ static int check_recent(struct run *r, const struct plan *p, struct err *e)
         int64_t age_ns = copy != NULL ? lost_at - copy->taken_at : INT64_MAX;
 
         if (!node_is_down(volume_awaited_node(r->env->store, v)))
-            return volume_advise(r->env->store, v,
+            return volume_advise(r->env, v,
                                  err_set(e, ERR_PRECONDITION, "a host has joined again; "), e);
         if (age_ns > RECENT_S * TEXT_NS_PER_S &&
             age_ns / RECENT_INTERVALS > volume_settings_of(r->env->store, v).standby_ns &&
             !volume_may_stay_behind(r->env->store, v))
             return volume_advise(
-                r->env->store, v,
+                r->env, v,
                 err_set(e, ERR_PRECONDITION,
                         "the copy of volume %.64s is older than %d standby intervals; start "
                         "node %s, or ",
@@ -318,7 +318,7 @@ static int check_standby_nodes(const struct plan *p, struct err *e)
 
         if (copy != NULL && !volume_may_stay_behind(s, v) &&
             plan_check_target(p, store_node(s, copy->host->node_id), &(struct err){ 0 }) < 0)
-            return volume_advise(s, v,
+            return volume_advise(p->env, v,
                                  err_set(e, ERR_PRECONDITION,
                                          "the standby copy of volume %.64s is on node %s, which "
                                          "cannot take over; start node %s, or ",

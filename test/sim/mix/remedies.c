@@ -1,10 +1,43 @@
-/* Follows the remedies of the list of problems, and checks X1 and X2. Each is sent as the request
- * that it is, so all other rules then judge what it does. */
+/* Follows the remedies of the list of problems, and checks X1, X2 and X4. Each is sent as the
+ * request that it is, so all other rules then judge what it does. */
 #include "common/message.h"
 #include "managerd/requests/core/harm.h"
 #include "test/lib/control_methods.h"
 #include "test/sim/cluster_accidents.h"
 #include "test/sim/mix/life.h"
+
+/* X4. An operator types what the sentence says, so this rule reads the sentence. */
+static void check_advised_failover(struct life *l, const Skep__Problem *p)
+{
+    static const char command[] = "run 'ctl volume failover ", later[] = "and then ";
+    Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    char ref[256] = "", from[64] = "";
+
+    for (const char *at = p->detail; (at = strstr(at, command)) != NULL; at++) {
+        const char *end = strchr(at + strlen(command), '\'');
+
+        if (end == NULL || strncmp(end, "' to use the ", strlen("' to use the ")) != 0)
+            continue;
+        const bool is_later = (size_t)(at - p->detail) >= strlen(later) &&
+                              strncmp(at - strlen(later), later, strlen(later)) == 0;
+        struct core_env core = world_env(&l->world);
+        struct prng prng = *core.prng; /* asking must not change the seed */
+        const struct control_env env = { .core = &core, .arena = &l->arena };
+        struct store_tx *tx = store_tx_new();
+        struct err e = { 0 };
+
+        core.prng = &prng;
+        request.ref = ref;
+        if (sscanf(at + strlen(command), "%255[^' ] --from %63[^']", ref, from) == 2)
+            request.from = from;
+        const int rc = control_method_find(SKEP__METHOD__METHOD_VOLUME_FAILOVER)
+                           ->change(&env, &request.base, tx, &(struct control_subject){ 0 }, &e);
+
+        store_tx_free(tx);
+        if (rc < 0 && !is_later)
+            life_break(l, "X4 refused: the advised failover of %s: %s", ref, e.message);
+    }
+}
 
 /* Returns one of the problems that have a remedy, in the life's arena, or NULL. */
 static const Skep__Problem *draw_problem(struct life *l)
@@ -20,6 +53,7 @@ static const Skep__Problem *draw_problem(struct life *l)
 
     problems_check(&all, &facts);
     for (size_t i = 0; i < all.list->n_open; i++) {
+        check_advised_failover(l, all.list->open[i]);
         if (all.list->open[i]->remedy != NULL && life_one_in(l, ++count))
             drawn = (const Skep__Problem *)message_clone_arena(&l->arena, &all.list->open[i]->base);
     }

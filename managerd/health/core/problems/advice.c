@@ -7,6 +7,7 @@
 #include "common/assert.h"
 #include "common/message.h"
 #include "managerd/health/core/timeline/sources.h"
+#include "managerd/model/node_word.h"
 #include "managerd/requests/core/harm.h"
 #include "managerd/store/levels.h"
 
@@ -35,11 +36,7 @@ void scan_explain(struct scan *s, Skep__Problem *p, const char *format, ...)
 
 const char *scan_node_word(const struct scan *s, const ProtobufCMessage *node)
 {
-    const char *name = object_name(node);
-    const ProtobufCMessage *found = NULL;
-    int rc = store_resolve(s->store, SKEP__KIND__KIND_NODE, name, &found, NULL);
-
-    return rc == 0 && found == node ? shell_quote(s->arena, name) : object_id(node);
+    return node_word(s->arena, s->store, node);
 }
 
 void scan_refer(struct scan *s, Skep__Problem *p, const char *format, ...)

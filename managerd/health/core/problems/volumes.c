@@ -93,6 +93,7 @@ void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v)
     Skep__VolumeFailoverRequest request = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
     Skep__VolumeReleaseRequest release = SKEP__VOLUME_RELEASE_REQUEST__INIT;
     const Skep__VolumeCopy *c = volume_best_copy(s->store, v);
+    const struct core_env env = scan_env(s);
     const Skep__Service *user = NULL;
     const Skep__Node *awaited = volume_awaited_node(s->store, v);
 
@@ -105,8 +106,7 @@ void advise_on_loss(struct scan *s, Skep__Problem *p, const Skep__Volume *v)
                     scan_node_word(s, &awaited->base));
         return;
     }
-    scan_detail(s, p, "If it does not come back, %s",
-                volume_advice(s->arena, s->store, v, s->now_ns));
+    scan_detail(s, p, "If it does not come back, %s", volume_advice(s->arena, &env, v, s->now_ns));
     char *detail = p->detail; /* it has the command already, with its condition */
 
     for (size_t i = 0; user == NULL && i < v->n_claims; i++)

@@ -9,20 +9,21 @@
 
 #define MOVE_HINT "move the volume with 'ctl volume move'"
 
-static char *node_words(struct arena *a, const struct scheduler *s, const struct group *g,
+static char *node_words(struct arena *a, const struct round *r, const struct group *g,
                         const Skep__Volume *v)
 {
+    const struct scheduler *s = r->s;
     const struct snode *n = nodeset_find(&s->nodes, v->holder->node_id);
 
     if (n == NULL)
         return arena_printf(a,
                             ", which is no longer in the cluster; let the host join again, or %s",
-                            volume_advice(a, s->store, v, 0));
+                            volume_advice(a, r->env, v, 0));
     if (node_is_down(n->object))
         return arena_printf(
             a, ", which is down; bring the node back%s, or %s",
             node_reason(n->object) == REASON(NODE_DOWN) ? " (it " UNHEARD_WARNING ")" : "",
-            volume_advice(a, s->store, v, 0));
+            volume_advice(a, r->env, v, 0));
     if (node_is_shutting_down(n->object))
         return arena_strdup(a, ", which is shutting down; the task starts when the node is back");
     Skep__NodeAvailability availability = n->object->spec->availability;
@@ -59,7 +60,7 @@ char *volume_words_not_aside(struct arena *a, const Skep__Volume *v, const Skep_
                                                   : "");
 }
 
-char *volume_words_blocked(struct arena *a, const struct scheduler *s, const struct group *g,
+char *volume_words_blocked(struct arena *a, const struct round *r, const struct group *g,
                            const Skep__Volume *v)
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
@@ -69,8 +70,8 @@ char *volume_words_blocked(struct arena *a, const struct scheduler *s, const str
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
     if (volume_is_missing(v))
         return arena_printf(a, "volume %s %s %s; mount its disk there, or %s", name,
-                            volume_loss_text(v->loss), host, volume_advice(a, s->store, v, 0));
-    return arena_printf(a, "volume %s is on %s%s", name, host, node_words(a, s, g, v));
+                            volume_loss_text(v->loss), host, volume_advice(a, r->env, v, 0));
+    return arena_printf(a, "volume %s is on %s%s", name, host, node_words(a, r, g, v));
 }
 
 char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other)
@@ -116,9 +117,10 @@ static const Skep__Volume *first_claimed(struct arena *a, const struct store *s,
     return NULL;
 }
 
-char *volume_words_mirror(struct arena *a, const struct scheduler *s, const struct group *g,
+char *volume_words_mirror(struct arena *a, const struct round *r, const struct group *g,
                           const char *name, const Skep__Mirror *m)
 {
+    const struct scheduler *s = r->s;
     const Skep__Node *host = mirrors_host(s->store, m);
     const struct snode *n = host != NULL ? nodeset_find(&s->nodes, host->id) : NULL;
 
@@ -131,7 +133,7 @@ char *volume_words_mirror(struct arena *a, const struct scheduler *s, const stru
 
     if (v != NULL)
         return arena_printf(a, "mirror %s is lost, and is replaced once no volume needs it: %s",
-                            name, volume_words_blocked(a, s, g, v));
+                            name, volume_words_blocked(a, r, g, v));
     if (mirrors_is_stranded(s->store, m))
         return arena_printf(a, "mirror %s has no host; 'ctl status' says what it waits for", name);
     if (n == NULL)

@@ -39,8 +39,12 @@ static void retry_in(const struct planner *p, uint64_t ms)
 
 static void blame(struct planner *p, const Skep__Volume *v)
 {
-    p->plan.why = volume_words_blocked(p->a, p->r->s, p->item->group, v);
+    p->plan.why = volume_words_blocked(p->a, p->r, p->item->group, v);
     p->plan.moving = volume_moving(v) != NULL;
+    /* The advice depends on whether the node of a copy has room. */
+    p->item->group->blocked_by_use |=
+        v->n_copies > 0 &&
+        (volume_is_missing(v) || node_is_down(store_node(p->r->s->store, v->holder->node_id)));
 }
 
 static void wait_for_volume(struct planner *p, const Skep__Volume *v)
@@ -420,7 +424,7 @@ static void avoid_servers(struct planner *p, const Skep__Task *t)
 
 static void wait_for_mirror(struct planner *p, const char *name, const Skep__Mirror *m)
 {
-    wait_for(p, volume_words_mirror(p->a, p->r->s, p->item->group, name, m));
+    wait_for(p, volume_words_mirror(p->a, p->r, p->item->group, name, m));
     p->plan.moving = m == NULL || (m->error[0] == '\0' && mirrors_host(p->r->s->store, m) == NULL &&
                                    !mirrors_is_stranded(p->r->s->store, m));
 }

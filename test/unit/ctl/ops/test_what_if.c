@@ -125,6 +125,12 @@ TEST(a_standby_copy_has_an_age)
                        &arena, "used by db: its standby copy on %s was taken 2 minutes ago", copy));
     contains(what_if("LWWW", "n0", copy), "would be out of reach too");
     contains(what_if("LWWW", copy, NULL), "No volume or image");
+    world_node_availability(w, copy, DRAIN);
+    text = what_if("LWWW", "n0", NULL);
+    contains(
+        text,
+        arena_printf(&arena, "--availability active %s' and then run 'ctl volume failover", copy));
+    ck_assert_ptr_null(strstr(text, "would use it"));
 }
 
 /* The second run has a lease, which delays the failover beyond the plan's usual patience. */

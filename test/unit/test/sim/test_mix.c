@@ -579,6 +579,12 @@ TEST(a_failover_keeps_a_new_standby_copy_that_was_never_reported)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10064316132648720), NULL).broken, "");
 }
 
+/* The node of the copy is drained, or not ready. */
+TEST_LOOP(an_advised_failover_is_accepted, 0, 2)
+{
+    ck_assert_str_eq(mix_run(_i == 0 ? 10000000000777086 : 10000000000777074, NULL).broken, "");
+}
+
 TEST(a_lost_mirror_keeps_its_replaced_copies)
 {
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10055349217240145), NULL).broken, "");

@@ -369,12 +369,13 @@ TEST_LOOP(only_an_operator_takes_a_stale_copy, 0, 2)
     if (_i == 1) {
         world_node_remove(w, "n0");
         run_ms(3000);
-        contains(volume_advice(&arena, w->store, data(), 0),
+        contains(volume_advice(&arena, &(struct core_env){ .store = w->store }, data(), 0),
                  "run 'ctl volume failover data@n0' for");
         refused(fail_over_as("data@n0", ""), "recover host n0, or switch it off");
         contains(w->e.message, "--from n1' to lose them for good, in all volumes");
         power(1, false);
-        contains(volume_advice(&arena, w->store, data(), 0), "start node n1 for the mirror's copy");
+        contains(volume_advice(&arena, &(struct core_env){ .store = w->store }, data(), 0),
+                 "start node n1 for the mirror's copy");
         power(1, true);
         run_ms(3000);
     }

@@ -338,7 +338,7 @@ static void expect_awaited(bool awaited)
 
     contains(p->explanation, awaited ? "Host n0 has come back" : "No host with all its writes");
     ck_assert_int_eq(p->remedy == NULL, awaited);
-    contains(volume_advice(&arena, w->store, data(), 0),
+    contains(volume_advice(&arena, &(struct core_env){ .store = w->store }, data(), 0),
              awaited ? "wait until n0 has reported" : "ctl volume failover");
 }
 

@@ -1,5 +1,6 @@
 /* Tests the command that `ctl status` gives for a volume that is lost, or on an unfit host. */
 #include "common/message.h"
+#include "managerd/model/volume_advice.h"
 #include "managerd/volumes/core/control_volume.h"
 #include "test/lib/disks_rig.h"
 #include "test/lib/status_text.h"
@@ -142,6 +143,53 @@ TEST_LOOP(a_failover_is_advised_only_if_it_would_be_accepted, 0, 2)
     if (_i == 0)
         contains(p->explanation, "without the later writes");
     ck_assert_int_eq(disks_failover(d, "data@n0") == 0, _i == 0);
+}
+
+static const struct {
+    const char *obstacle, *step, *cure;
+} obstacles[] = {
+    { "spec.availability=AVAILABILITY_DRAIN", "run 'ctl node update --availability active n1'",
+      "spec.availability=AVAILABILITY_ACTIVE" },
+    { "spec.availability=AVAILABILITY_PAUSE", "run 'ctl node update --availability active n1'",
+      "spec.availability=AVAILABILITY_ACTIVE" },
+    { "description.disk_full=yes", "free disk space on node n1", "description.disk_full=" },
+};
+
+/* The task already waits when the obstacle appears, so its reason has to follow. */
+TEST_LOOP(the_advice_and_the_refusal_name_what_a_failover_needs_first, 0, ARRAY_LEN(obstacles))
+{
+    const char *advice = arena_printf(
+        &texts, ", or %s and then run 'ctl volume failover data@n0' to use the standby",
+        obstacles[_i].step);
+
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    ck_assert_str_eq(standby_node(), "n1");
+    lose("n0");
+    run_ms(60 * 1000);
+    change_node("n1", obstacles[_i].obstacle);
+    run_ms(5000);
+    contains(waiting_for("db"), advice);
+    contains(problem("volume-unavailable")->detail, advice + strlen(", or "));
+    refused(disks_failover(d, "data@n0"), obstacles[_i].step);
+    change_node("n1", obstacles[_i].cure);
+    run_ms(5000);
+    contains(waiting_for("db"), ", or run 'ctl volume failover data@n0' to use the standby");
+    ck_assert_int_eq(disks_failover(d, "data@n0"), 0);
+}
+
+TEST(the_advice_names_a_volume_that_holds_a_failover_up)
+{
+    create("db", "task.container.mounts[0].volume_standby=1h" DATA "data" SECOND "other");
+    run_ms(20 * 1000);
+    lose("n0");
+    run_ms(60 * 1000);
+    const Skep__Volume *v = volume("data");
+    const struct core_env env = world_env(w);
+    const char *advice = volume_advice(&texts, &env, v, 0);
+
+    ck_assert_ptr_null(strstr(advice, "ctl volume failover"));
+    contains(advice, "ctl volume release other@n0");
 }
 
 /* Adds a node for the host of n0. It never lists its volumes. */
