@@ -8,7 +8,6 @@
 #include "common/model/deleted_data.h"
 #include "common/model/host_shutdown.h"
 #include "managerd/model/patch_turn.h"
-#include "common/model/title.h"
 #include "managerd/model/anonymous.h"
 #include "managerd/model/database.h"
 #include "managerd/model/fitness.h"
@@ -348,44 +347,9 @@ static void avoid_writers(struct planner *p, const struct want *w)
 
 /* ---- databases ---- */
 
-/* The orchestrator lets the tasks of one slot run one after the other. */
-static char *collision_with(const struct planner *p, const Skep__Task *t)
-{
-    const struct group *g = p->item->group;
-    const Skep__Revision *r = t != NULL ? store_task_revision(p->r->s->store, t) : NULL;
-
-    if (r == NULL || (t->slot == p->item->slot && strcmp(t->service_id, g->service->id) == 0))
-        return NULL;
-    const Skep__Mount *m = database_collision(g->revision->spec, p->item->slot, r->spec, t->slot);
-
-    if (m == NULL)
-        return NULL;
-    return arena_printf(p->a,
-                        "%s runs PostgreSQL on %s, and a second server would destroy its data; the "
-                        "task starts when that one has stopped",
-                        title_of_service(r->spec).s, m->source);
-}
-
-/* Says which server has the task's data folder on n, also by this transaction; NULL if none has. */
-static char *server_on(const struct planner *p, const struct snode *n)
-{
-    const struct scheduler *s = p->r->s;
-    struct store_iter it;
-    char *why = NULL;
-
-    for (const Skep__Task *t = store_node_tasks(s->store, n->object->id, &it);
-         t != NULL && why == NULL; t = store_iter_next(&it))
-        why = task_uses_node(t) ? collision_with(p, t) : NULL;
-    for (size_t i = 0; i < s->flight_count && why == NULL; i++) {
-        if (s->flight[i] != NULL && s->flight[i]->node == n)
-            why = collision_with(p, store_task(s->store, s->flight[i]->id));
-    }
-    return why;
-}
-
 static bool has_no_server(const struct snode *n, const void *planner)
 {
-    return server_on(planner, n) == NULL;
+    return databases_server_on(planner, n) == NULL;
 }
 
 static bool has_a_volume(const struct planner *p, const struct snode *n)
@@ -414,7 +378,7 @@ static void avoid_servers(struct planner *p, const Skep__Task *t)
         /* Without the second test, each new database would read all tasks of the cluster. */
         if (n != NULL && (!volume_mount_may_bind(m) || has_a_volume(p, n)) &&
             (p->item->preassigned ? is_node(n, t->node_id) : is_chosen(p, n) && can_run_on(p, n)))
-            why = server_on(p, n);
+            why = databases_server_on(p, n);
     }
     if (why != NULL && (p->item->preassigned || !narrow_by(p, has_no_server, p)))
         wait_for(p, why);

@@ -78,4 +78,9 @@ struct want wants_find(const struct planner *p, const Skep__Service *service,
 /* Returns the wants of the task, and of the sidecars that will have to run beside it. */
 size_t wants_find_all(const struct planner *p, struct want **ret);
 
+/* ---- databases.c ---- */
+
+/* Says which server has the task's data folder on n, also by this transaction; NULL if none has. */
+char *databases_server_on(const struct planner *p, const struct snode *n);
+
 #endif
