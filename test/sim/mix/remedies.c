@@ -2,9 +2,23 @@
  * request that it is, so all other rules then judge what it does. */
 #include "common/message.h"
 #include "managerd/requests/core/harm.h"
+#include "managerd/store/each.h"
 #include "test/lib/control_methods.h"
 #include "test/sim/cluster_accidents.h"
 #include "test/sim/mix/life.h"
+
+/* A problem quotes the stored reason of a task, which the scheduler rewrites just after a change.
+ */
+static bool reasons_may_be_outdated(struct life *l)
+{
+    const struct core_env env = world_env(&l->world);
+
+    EACH_OBJECT (Skep__Task, t, env.store, SKEP__KIND__KIND_TASK) {
+        if (env.reconsiders(env.scheduler_ctx, t->id, env.now_ms))
+            return true;
+    }
+    return false;
+}
 
 /* X4. An operator types what the sentence says, so this rule reads the sentence. */
 static void check_advised_failover(struct life *l, const Skep__Problem *p)
@@ -34,7 +48,7 @@ static void check_advised_failover(struct life *l, const Skep__Problem *p)
                            ->change(&env, &request.base, tx, &(struct control_subject){ 0 }, &e);
 
         store_tx_free(tx);
-        if (rc < 0 && !is_later)
+        if (rc < 0 && !is_later && !reasons_may_be_outdated(l))
             life_break(l, "X4 refused: the advised failover of %s: %s", ref, e.message);
     }
 }
