@@ -341,6 +341,7 @@ static void fail_over(struct round *o, const Skep__Volume *v)
         begin(o, &p, VOLUME_TYPE(FAILOVER));
         return;
     }
+    run_memo(r, v)->refused = true;
     set_errors(r, v, arena_printf(&r->arena, "no failover: %s", e.message), v->drain_error);
     (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
 }
@@ -500,6 +501,11 @@ static void look_at(struct round *o, const Skep__Volume *v)
 
         draft->returned = false;
         run_commit(r, draft);
+    }
+    /* The refusal asks for the host, so it must not wait for the end of the next refresh. */
+    if (run_memo(r, v)->refused && !node_is_down(holder)) {
+        run_memo(r, v)->refused = v->standby_error[0] != '\0';
+        set_errors(r, v, "", v->drain_error);
     }
     if (!follow_mirror(o, v) && !mirror_moves_govern(s, v))
         choose_node(o, v, holder);

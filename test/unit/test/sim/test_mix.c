@@ -335,6 +335,11 @@ TEST(the_retry_of_a_run_waits_for_a_task_on_a_hung_engine)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10055500000006189), NULL).broken, "");
 }
 
+TEST(the_refusal_of_a_failover_ends_when_the_host_is_back)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10075103087460036), NULL).broken, "");
+}
+
 TEST(a_copy_that_two_merged_records_list_is_pruned_once)
 {
     ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");
