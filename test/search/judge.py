@@ -19,6 +19,9 @@ READS = {'ls', 'ps', 'logs', 'why', 'inspect', 'check', 'status', 'history', 'di
 # A careful team declines advice that gives up data or a host.
 GIVES_UP = {'release', 'failover', 'restore', 'undelete', 'rm', 'remove', 'prune', 'down', 'leave', '--send',
             '--with-data'}
+# These histories grow by design until they reach their limits, which takes longer than a life.
+LIMITS = {'stored objects of the kind audit_page': 2000, 'stored objects of the kind timeline_entry': 2400,
+          'stored objects of the kind backup_run': 50, 'files of kept logs': 10000}
 
 
 @dataclass
@@ -323,6 +326,8 @@ def late_forecast(notice: str, volume: str, free_mb: int) -> str:
 
 def keeps_growing(name: str, values: list[int]) -> str | None:
     """Judges one size after each step of a long life. Its medians hide the peaks of single steps, and restarts."""
+    if name in LIMITS:
+        return f'{name}: {max(values)}, above the limit of {LIMITS[name]}' if max(values) > LIMITS[name] else None
     third = len(values) // 3
     if third < 20:
         return None

@@ -13,7 +13,8 @@ for kind in container image volume network; do
     echo "$(timeout 20 docker $kind ls -q "${all[@]}" | sort -u | wc -l) ${kind}s in an engine"
 done
 for folder in /var/lib/skep /var/lib/docker/skep-copies /run/skep; do
-    echo "$(find $folder -maxdepth 3 2>/dev/null | wc -l) files near the top of $folder"
+    echo "$(find $folder -maxdepth 3 ! -path '*/kept-logs/*' 2>/dev/null | wc -l) files near the top of $folder"
 done
+echo "$(find /var/lib/skep/kept-logs -type f 2>/dev/null | wc -l) files of kept logs"
 echo "$(ip -o link | wc -l) network interfaces"
 echo "$(wc -l </proc/mounts) mounts"

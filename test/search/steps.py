@@ -436,6 +436,7 @@ class Steps:
     def do_prune(self):
         for options in ([], ['--anonymous'], ['--deleted']):
             self.must('volume', 'prune', '--force', '--yes', *options)
+        self.must('image', 'prune', '--force')
         self.scene.is_safe = True
 
     def do_move(self):

@@ -48,6 +48,8 @@ class Rules(unittest.TestCase):
         self.assertIn('24, 54 and 84', judge.keeps_growing('files', list(range(10, 100))))
         for values in ([min(step, 30) for step in range(90)], [step % 30 for step in range(90)], list(range(25))):
             self.assertIsNone(judge.keeps_growing('files', values))
+        self.assertIsNone(judge.keeps_growing('files of kept logs', list(range(10001))))
+        self.assertIn('10001', judge.keeps_growing('files of kept logs', [10001, 5]))
 
     def test_older_checkout(self):
         line = 'shop is protected: this checkout lacks commit 1a2b3c4d, on which revision 2 is based\n'
