@@ -684,22 +684,25 @@ TEST(names_are_answered_on_the_gateway)
     ck_assert_int_eq(q.status, 0);
 }
 
-/* An agent that starts again has the question before it knows the answer. */
+/* An agent that starts again has the question before it knows the answer. The network is internal,
+ * because in any other the agent waits only 2.5 s, which a busy machine can exceed. */
 TEST(names_are_waited_for)
 {
-    nethosts_apply(&h, mesh);
-    struct nettask *a = start(1, "t1", "n1=10.10.1.5/24 n0=10.10.0.5/24");
+    static const char tables[] = "network n1 front 10.10.1.0/24 vni=4097 internal\n"
+                                 "peer m1 one 192.168.77.1\n"
+                                 "service s1 web vip n1=10.10.1.2/24\n"
+                                 "endpoint t1 web.1 s1 m1 UP n1=10.10.1.5/24\ncomplete";
+
+    nethost_apply(&h, 1, tables);
+    struct nettask *a = start(1, "t1", "n1=10.10.1.5/24");
 
     nethost_stop(&h, 1);
-    uint64_t began_ms = clock_now_ms();
-
     nethost_start(&h, 1);
     struct question q = ask_for_web(a);
 
-    /* After 2.5 s the agent answers without its tables, and a start can take that long. */
-    while (clock_now_ms() < began_ms + 700)
-        nethosts_run_ms(&h, 10);
-    nethosts_apply(&h, mesh);
+    nethosts_run_ms(&h, 700);
+    ck_assert(!has_ended(&q));
+    nethost_apply(&h, 1, tables);
     ck_assert(nethosts_until(&h, has_ended, &q));
     ck_assert_int_eq(q.status, 0);
 }
