@@ -410,24 +410,31 @@ static void play_unchanged(struct outcome *o, const struct sandbox_setup *setup,
     sandbox_free(b);
 }
 
-static bool is_rebalanced(const struct outcome *o, const Skep__PlanService *s,
-                          const Skep__PlanTask *t)
+/* Tells whether a rebalancing or a canary that was already under way replaces the task. Small
+ * differences in timing and placement decide which slots those take, so two plays disagree. */
+static bool is_arbitrary(const struct outcome *o, const Skep__PlanService *s,
+                         const Skep__PlanTask *t)
 {
+    const Skep__Service *was = find(o, s->id)->before.service;
+    const bool has_canaries = service_is_updating(was) && was->update_status->canary_pending;
     struct store_iter it;
 
-    if (!rebalance_is_running(find(o, s->id)->before.service))
-        return false; /* the plan has started it, as by activating a node */
     for (const Skep__Task *next = store_slot_tasks(o->store, s->id, t->slot, &it);
          next != NULL && next->slot == t->slot; next = store_iter_next(&it)) {
-        if (next->move != NULL && next->move->rebalancing != 0 && task_is_wanted(next) &&
+        if (!task_is_wanted(next))
+            continue;
+        if (rebalance_is_running(was) && next->move != NULL && next->move->rebalancing != 0 &&
             strcmp(next->move->from_task_id, t->old_task_id) == 0)
+            return true;
+        if (has_canaries && next->cause == SKEP__TASK_CAUSE__CAUSE_UPDATED &&
+            t->action == SKEP__PLAN_TASK__ACTION__REPLACE && strcmp(next->node_id, t->node_id) == 0)
             return true;
     }
     return false;
 }
 
-/* Leaves out what a plan without changes also shows, such as a stuck task that ideal agents start.
- * It leaves out a rebalancing's moves too, which depend on each choice among equally good nodes. */
+/* Leaves out what a plan without changes also shows, such as a stuck task that ideal agents start,
+ * and what it would show in another slot. */
 static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
                            Skep__PlanResponse *answer)
 {
@@ -443,7 +450,7 @@ static void drop_unrelated(struct outcome *o, const struct sandbox_setup *setup,
             Skep__PlanTask *t = s->tasks[k];
 
             if (is_doubtful(o, s, t) &&
-                (is_rebalanced(o, s, t) || set_has(&anyway, key_of(&o->arena, s, t))))
+                (is_arbitrary(o, s, t) || set_has(&anyway, key_of(&o->arena, s, t))))
                 slots_uncount(s, t);
             else
                 s->tasks[count++] = t;

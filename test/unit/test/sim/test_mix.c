@@ -390,6 +390,11 @@ TEST_LOOP(seeds_that_have_failed_in_releases_and_plans_pass, 0, 7)
     ck_assert_str_eq(mix_run_releases(seeds[_i], NULL).broken, "");
 }
 
+TEST(what_if_names_no_canary_of_an_update_under_way)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10088130000031005), NULL).broken, "");
+}
+
 TEST(a_plan_names_no_rebalancing_of_another_service)
 {
     ck_assert_str_eq(mix_run(910228, NULL).broken, "");
