@@ -87,6 +87,7 @@ static void look_at_release(const struct release_look *l, struct findings *x)
         w->repaired_ms = l->env->now_ms;
     x->facts.unrepaired_ms = x->unrepaired != NULL ? l->env->now_ms - w->repaired_ms : 0;
     x->facts.requests = l->release->repairs ? REQUESTS_SOUND : release_requests(l);
+    x->facts.not_repaired = l->release->repairs && release_site_still_fails(l);
     /* A release that changes only a route or a migration never gets a new task that serves. */
     x->facts.awaits_tasks = w->step_ms == l->env->now_ms && release_awaits_first_tasks(l);
     x->facts.advances = release_has_advanced(l, l->env->now_ms - w->phase_ms);

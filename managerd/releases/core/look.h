@@ -141,6 +141,8 @@ struct recent_count release_latest_requests(const struct release_look *l, uint64
 struct recent_count release_requests_after(const struct release_look *l);
 /* Tells whether the former version has served no request since the end of the rollback. */
 bool release_return_serves_nothing(const struct release_look *l);
+/* Tells whether a route has failed too many of its requests since the last step. */
+bool release_site_still_fails(const struct release_look *l);
 /* Gives the verdict when the watch is over. Returns false if a site still fails after its repair.
  */
 bool release_sum_up(const struct release_look *l);

@@ -16,9 +16,15 @@ static bool stays_broken(const struct release_facts *f)
     return f->unrepaired_ms > 0 && MAX(f->unrepaired_ms, f->calm_ms) >= RELEASE_WATCH_MS;
 }
 
+static bool repair_has_failed(const struct release_facts *f)
+{
+    return f->not_repaired && f->calm_ms >= RELEASE_WATCH_MS;
+}
+
 static bool seems_to_fail(const struct release_facts *f)
 {
-    return f->task_failed || f->requests != REQUESTS_SOUND || stays_broken(f);
+    return f->task_failed || f->requests != REQUESTS_SOUND || stays_broken(f) ||
+           repair_has_failed(f);
 }
 
 static enum release_step while_watching(const struct release_facts *f)
@@ -53,6 +59,8 @@ static enum release_step while_suspecting(const struct release_facts *f)
         return f->undone ? STEP_LEAVE_FAILED : STEP_TAKE_BACK;
     if (stays_broken(f))
         return STEP_LEAVE_FAILED;
+    if (repair_has_failed(f))
+        return STEP_CONCLUDE;
     if (f->requests == REQUESTS_RECOVERED)
         return STEP_FORGIVE;
     return MIN(f->phase_ms, f->calm_ms) >= RELEASE_WATCH_MS ? STEP_LACK_REQUESTS : STEP_NONE;

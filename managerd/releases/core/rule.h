@@ -48,6 +48,7 @@ struct release_facts {
     bool awaits_tasks;   /* visitors still meet only old tasks, of some service or of all */
     bool advances;       /* a new task has begun to serve in this phase */
     bool site_fails;     /* most of the very last requests have failed, however few they are */
+    bool not_repaired;   /* the site failed before the release, and does since its last step */
     bool worse;          /* requests fail clearly more often than just before the rollback */
     bool undone;         /* a rollback was worse, so there is no way back */
 };

@@ -269,6 +269,20 @@ bool release_return_serves_nothing(const struct release_look *l)
     return true;
 }
 
+static struct recent_count since_last_step(const struct release_look *l, const struct visited *v)
+{
+    return recent_since(v->recent, MAX(l->watch->counted_ms, l->watch->step_ms));
+}
+
+bool release_site_still_fails(const struct release_look *l)
+{
+    for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
+        if (recent_exceeds(since_last_step(l, v), UNKNOWN_PPM))
+            return true;
+    }
+    return false;
+}
+
 bool release_sum_up(const struct release_look *l)
 {
     Skep__Release *r = l->release;
@@ -276,8 +290,7 @@ bool release_sum_up(const struct release_look *l)
 
     for (const struct visited *v = routes_visited(l); v->route != NULL; v++) {
         const struct recent_count whole = recent_since(v->recent, l->watch->began_ms);
-        const struct recent_count late =
-            recent_since(v->recent, MAX(l->watch->counted_ms, l->watch->step_ms));
+        const struct recent_count late = since_last_step(l, v);
 
         earlier += whole.failed - MIN(late.failed, whole.failed);
         failed += late.failed;

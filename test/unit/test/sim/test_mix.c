@@ -395,6 +395,11 @@ TEST(what_if_names_no_canary_of_an_update_under_way)
     ck_assert_str_eq(mix_run_unfit(UINT64_C(10088130000031005), NULL).broken, "");
 }
 
+TEST(a_host_fails_just_before_the_verdict_on_a_repair)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10065353371020139), NULL).broken, "");
+}
+
 TEST(a_plan_names_no_rebalancing_of_another_service)
 {
     ck_assert_str_eq(mix_run(910228, NULL).broken, "");

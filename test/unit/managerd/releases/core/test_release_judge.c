@@ -137,6 +137,25 @@ TEST(a_failed_host_suspends_the_watch)
     survives_the_host();
 }
 
+TEST(a_repair_is_not_blamed_for_a_host_that_fails_at_the_end_of_its_watch)
+{
+    noise_percent = 100;
+    visit(2);
+    send("web", "web:2", WEB);
+    noise_percent = 0;
+    while (service_is_updating(world_service(w, "web")))
+        visit(1);
+    per_second = 1;
+    visit(RELEASE_WATCH_MS / 1000 - 3);
+    per_second = 20;
+    noise_percent = 100;
+    visit(6);
+    lose("n1");
+    visit(1);
+    noise_percent = 0;
+    ends_as(RELEASE(PASSED), "");
+}
+
 TEST_LOOP(a_bad_release_is_taken_back_when_the_host_has_left, 0, 2)
 {
     send("web", _i == 0 ? "bad:2" : "crash-5:2", WEB);
