@@ -4,6 +4,7 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/release.h"
+#include "common/model/requests.h"
 #include "common/model/service.h"
 #include "common/model/shared_files.h"
 #include "common/model/task.h"
@@ -40,18 +41,19 @@ bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec)
     return false;
 }
 
-static bool has_run_in_completed_version(const struct store *s, const Skep__Service *service,
-                                         const Skep__Task *t)
+/* A task that was merely stopped shows nothing, because an update also interrupts a migration. */
+bool way_back_shows_server(const Skep__Service *service, const Skep__Task *t)
 {
-    const Skep__Revision *r = store_task_revision(s, t);
+    const int64_t until = task_has_ended(t) ? t->status->applied_at : service->meta->updated_at;
 
-    return (t->running_at != 0 || task_started(t)) &&
-           (r == NULL || release_has_completed(s, service, r->spec));
+    if (t->running_at == 0 || task_ended_itself(t))
+        return false;
+    return service_gets_requests(service->spec, t) || until - t->running_at >= WAY_BACK_RUN_NS;
 }
 
 /* Compose's default policy lets every service exit, so only its tasks tell a migration from a
- * server: the last former one that has run has ended by itself. A task of an unfinished update may
- * still do so, and a rollback would skip its version, so it does not show a server. */
+ * server. After a completion it counts as a migration unless a former task shows otherwise,
+ * because that mistake cannot harm data. */
 bool way_back_runs_once(const struct store *s, const Skep__Service *service, uint64_t since)
 {
     const Skep__Task *former = NULL;
@@ -66,7 +68,7 @@ bool way_back_runs_once(const struct store *s, const Skep__Service *service, uin
          t = store_iter_next(&it)) {
         completed |= task_completed(t) && task_ended_itself(t);
         if (t->spec_version <= since && (former == NULL || t->attempt > former->attempt) &&
-            (task_ended_itself(t) || has_run_in_completed_version(s, service, t)))
+            (task_ended_itself(t) || way_back_shows_server(service, t)))
             former = t;
     }
     return completed && (former == NULL || task_ended_itself(former));

@@ -3,12 +3,17 @@
 #ifndef SKEP_MANAGERD_MODEL_WAY_BACK_H
 #define SKEP_MANAGERD_MODEL_WAY_BACK_H
 
+#include "common/text.h"
 #include "managerd/store/store.h"
+
+#define WAY_BACK_RUN_NS (600 * TEXT_NS_PER_S) /* few migrations run so long */
 
 /* Tells whether two specs differ at most by placement, credentials and restarts. a may be NULL. */
 bool way_back_same_version(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* Tells whether another service waits for this one to complete. */
 bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec);
+/* Tells whether the task has got requests or has run for long, and has not ended by itself. */
+bool way_back_shows_server(const Skep__Service *service, const Skep__Task *t);
 /* Tells whether the service runs to its end, as a migration does. A rollback would run it again. */
 bool way_back_runs_once(const struct store *s, const Skep__Service *service, uint64_t since);
 /* Returns the path of a writable volume or folder that is no cache, and has no shared files. */

@@ -400,6 +400,11 @@ TEST(a_host_fails_just_before_the_verdict_on_a_repair)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10065353371020139), NULL).broken, "");
 }
 
+TEST(a_migration_that_a_rotation_has_interrupted_stays)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10088130000001067), NULL).broken, "");
+}
+
 TEST(a_plan_names_no_rebalancing_of_another_service)
 {
     ck_assert_str_eq(mix_run(910228, NULL).broken, "");

@@ -89,11 +89,11 @@ static const Skep__Task *last_writer(const struct pass *p, const struct slot *s)
 /* If the service is awaited, only its last completion may tell that its dependents have ever got
  * past it. One of the current version must go, or it would count for a run that is repeated.
  *
- * Otherwise only that task tells way_back_runs_once() that a protected service is a migration. A
- * later task that had to be stopped tells that it is a server. */
+ * Otherwise only that task tells way_back_runs_once() that a protected service is a migration,
+ * until a later task has shown that it is a server. */
 static bool is_last_completion(struct pass *p, const struct slot *s, size_t at)
 {
-    bool stopped = false;
+    bool served = false;
 
     if (!task_completed(s->tasks[at]))
         return false;
@@ -102,11 +102,11 @@ static bool is_last_completion(struct pass *p, const struct slot *s, size_t at)
 
         if (task_completed(t))
             return false;
-        stopped |= t->running_at != 0 && task_over(t) && !task_ended_itself(t);
+        served |= task_over(t) && way_back_shows_server(p->service, t);
     }
     if (dependency_must_complete(p))
         return !service_task_same_body(p, s->tasks[at]);
-    return !stopped && (s->tasks[at]->running_at == 0 || task_ended_itself(s->tasks[at])) &&
+    return !served && (s->tasks[at]->running_at == 0 || task_ended_itself(s->tasks[at])) &&
            service_may_complete(p->service->spec) &&
            protected_service(p->env->store, p->service->spec) != NULL;
 }

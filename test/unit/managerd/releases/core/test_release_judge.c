@@ -640,3 +640,34 @@ TEST(a_migration_stays_although_its_former_version_had_not_ended)
     ends_as(RELEASE(TAKEN_BACK), "worker");
     has_image("migrate", "exit-1:3");
 }
+
+/* The new version completes, or fails. */
+TEST_LOOP(a_migration_stays_although_its_last_run_was_interrupted, 0, 2)
+{
+    const char *image = _i == 0 ? "exit-1:3" : "crash-1:3";
+
+    protect(false);
+    send("migrate", "exit-1:1", ONCE);
+    visit(10);
+    send("migrate", "exit-500:2", ONCE);
+    visit(60);
+    protect(true);
+    send("migrate", image, ONCE);
+    send("worker", "reject:2", "");
+    ends_as(RELEASE(TAKEN_BACK), "failed");
+    has_image("migrate", image);
+}
+
+/* It has got requests, or has run for long. */
+TEST_LOOP(a_server_is_taken_back_although_its_new_version_exits_with_0, 0, 2)
+{
+    const char *more = _i == 0 ? ONCE " endpoint.ports[0].target_port=80" : ONCE;
+
+    send("server", "server:1", more);
+    ends_as(RELEASE(PASSED), "");
+    visit(_i == 0 ? 0 : 600);
+    send("server", "exit-1:2", more);
+    send("worker", "crash-5:2", "");
+    ends_as(RELEASE(TAKEN_BACK), "worker");
+    has_image("server", "server:1");
+}
