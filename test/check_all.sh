@@ -17,6 +17,7 @@ part makefile test/test_makefile.sh
 part pins test/test_pins.sh
 # The same inputs every time, so that a change is judged by itself. `make fuzz` looks for new ones.
 part fuzz env FUZZ_RUNS=50000 FUZZ_SLOW_RUNS=5000 test/fuzz/run.sh
+part "asan build" make -s -j"$jobs" unit-programs
 part "more seeds" build/release/sim --seeds 101..5000 -j"$jobs"
 part "more mix" build/release/mix --seeds 501..5000 -j"$jobs"
 part "mix mirrors" build/release/mix --mirrors --seeds 301..1000 -j"$jobs"
@@ -26,6 +27,8 @@ part "mix unfit" build/release/mix --unfit --seeds 430001..430700 -j"$jobs"
 part macos test/platforms/macos.sh
 parts_of test/platforms/mbedtls4.sh build
 wait
+
+part "asan unit" make -s unit
 
 # The virtual machine uses one core, and the parts beside it mostly wait.
 part vm test/vm/run.sh &

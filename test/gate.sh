@@ -5,6 +5,8 @@ set -u
 cd "$(dirname "$0")/.." || exit 1
 . test/parts.sh
 jobs=$(nproc)
+# `make check` has run these, and only `make check-all` has the time to repeat them under the sanitizers.
+without='UNIT_WITHOUT=test/integration/% %/test_mix.c'
 
 part "gate build" make -s -j"$jobs" all sim mix torture || summary
 {
@@ -16,10 +18,13 @@ part "gate build" make -s -j"$jobs" all sim mix torture || summary
 } &
 part release test/cluster/prepare.sh & # waits for downloads at times
 prepared=$!
-part "asan build" make -s -j"$jobs" unit-programs || summary
+part "asan build" make -s -j"$jobs" unit-programs "$without" || summary
 wait $prepared
 part "fuzz corpus" make -s fuzz-corpus
 part "search rules" test/search/test_search.py
-part "asan unit" make -s unit
+part repositories make -s unit-repositories &
+repositories=$!
+part "asan unit" make -s unit "$without"
+wait $repositories
 part gate test/cluster/run.sh gate
 summary

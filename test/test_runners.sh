@@ -173,7 +173,7 @@ refuses "-r wants a number" "take a number" test/cluster/run.sh -r many test_goo
 for name in one two; do cluster_test $name 'echo start >>order; check "it waits" sleep 1; echo end >>order'; done
 cluster_test solo $'# alone: yes\necho START >>order; check "it waits" sleep 1; echo END >>order'
 run test/cluster/run.sh -j 3 test_one.sh test_solo.sh test_two.sh
-same "nothing runs beside a test that wants to be alone" "start end START END start end" "$(xargs -a order)"
+same "nothing runs beside a test that wants to be alone" "START END" "$(head -n 2 order | xargs)"
 
 cluster_test endless 'echo $$ >began; sleep 600; touch ended'
 test/cluster/run.sh test_endless.sh >interrupted 2>&1 &
@@ -271,7 +271,7 @@ rm -rf .git
 # ---- .ci/run and make check-all, with programs that only note their start and their end -------------
 
 mkdir -p .ci build/release deploy test/{platforms,fuzz,search,torture,vm}
-for file in .ci/run test/{check,gate,check_all,platforms/run}.sh; do cp "$here/../../$file" "$file"; done
+for file in .ci/run test/{check,gate,check_all,when_idle,platforms/run}.sh; do cp "$here/../../$file" "$file"; done
 cat >bin/make <<'END'
 #!/bin/bash
 case "$*" in

@@ -3,5 +3,4 @@
 # lab: own
 # seconds: 300
 # failover: yes
-# gate: installation
 PAGES=tutorial exec "$(dirname "$0")/slow/manual.sh"

@@ -1,13 +1,14 @@
 # The unit tests (test/lib/unit.h). $(B)/unit/test_x is a program with one file, and $(B)/unit/all has nearly all of them.
 # Those in test/integration start other programs, and are built and run in the same way.
-UNIT_SOURCES := $(sort $(shell find test/unit test/integration -name 'test_*.c' 2>/dev/null))
+# UNIT_WITHOUT has patterns of files to leave out, such as test/integration/%.
+UNIT_SOURCES := $(filter-out $(UNIT_WITHOUT),$(sort $(shell find test/unit test/integration -name 'test_*.c' 2>/dev/null)))
 # A function that is not static replaces one of the product or of a library, so its file needs a program of its own.
 UNIT_REPLACING := ^(?!static|typedef|extern)[a-z][\w *]*[ *]\w+[(][^)]
 UNIT_APART := $(if $(UNIT_SOURCES),$(shell grep -lP '$(UNIT_REPLACING)' $(UNIT_SOURCES)))
 # This one needs an SSH server, which `make check` does not install, so it leaves the file to .ci/run.
 UNIT_APART := $(sort $(UNIT_APART) $(filter %/test_repository.c %/test_proxy_transfers.c,$(UNIT_SOURCES)))
 # These link the client's common/posix/fd.c in place of the daemons' common/linux/fd.c.
-UNIT_POSIX := $(wildcard test/*/common/posix/test_*.c)
+UNIT_POSIX := $(filter $(wildcard test/*/common/posix/test_*.c),$(UNIT_SOURCES))
 UNIT_APART += $(UNIT_POSIX)
 $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_POSIX))): $(B)/obj/common/posix/fd.o
 UNIT_SHARED := $(filter-out $(UNIT_APART),$(UNIT_SOURCES))
@@ -54,7 +55,7 @@ $(B)/unit/test_mirrored_volumes: SKEP_LDFLAGS += -Wl,--wrap=mirrors_new,--wrap=m
 # The test counts these calls.
 $(B)/unit/test_leader_work: SKEP_LDFLAGS += -Wl,--wrap=expression_parse -Wl,--wrap=store_service -Wl,--wrap=store_next
 
-.PHONY: unit unit-programs unit-plain unit-plain-programs unit-few unit-long unit-names
+.PHONY: unit unit-programs unit-plain unit-plain-programs unit-few unit-repositories unit-long unit-names
 ifeq ($(SAN),)
 unit unit-programs:
 	@$(MAKE) --no-print-directory SAN=address,undefined $@
@@ -70,6 +71,8 @@ unit-plain: $(UNIT_PROGRAMS)
 	@UNIT_TIMES=build/times/unit-plain.tsv test/run_unit.sh $^
 unit-few: $(filter-out $(UNIT_LONG) %/test_repository,$(UNIT_PROGRAMS))
 	@UNIT_FEW=1 UNIT_TIMES=build/times/unit-few.tsv test/run_unit.sh $^
+unit-repositories: $(B)/unit/test_repository
+	@UNIT_FEW=1 UNIT_TIMES=build/times/unit-repositories.tsv test/run_unit.sh $^
 unit-long: $(UNIT_LONG)
 	@UNIT_TIMES=build/times/unit-long.tsv test/run_unit.sh $^
 unit-names:

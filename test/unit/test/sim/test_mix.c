@@ -1,13 +1,6 @@
-/* Runs a few seeds of the simulation of all features (test/sim/mix), for the sanitizers' sake. */
+/* Runs the seeds of the simulation of all features (test/sim/mix) that have once failed. */
 #include "test/lib/unit.h"
 #include "test/sim/mix/mix.h"
-
-TEST_LOOP(the_rules_hold, 1, 21)
-{
-    const struct mix_result result = mix_run((uint64_t)_i, NULL);
-
-    ck_assert_str_eq(result.broken, "");
-}
 
 /* A history without a completed release, and a database that two drains move one after the other.
  */
