@@ -341,7 +341,6 @@ static void fail_over(struct round *o, const Skep__Volume *v)
         begin(o, &p, VOLUME_TYPE(FAILOVER));
         return;
     }
-    run_memo(r, v)->refused = true;
     set_errors(r, v, arena_printf(&r->arena, "no failover: %s", e.message), v->drain_error);
     (void)run_reached(r, r->env->now_ms + LOOK_AGAIN_MS);
 }
@@ -489,6 +488,18 @@ static void choose_node(struct round *o, const Skep__Volume *v, const Skep__Node
         separate(o, v);
 }
 
+/* What standby_error says while the holder is down, such as why no failover was made, must not
+ * outlast the outage until the next refresh has ended. A former leader may have stored it. */
+static void end_outage_error(struct run *r, const Skep__Volume *v, const Skep__Node *holder)
+{
+    struct memo *memo = run_memo(r, v);
+
+    memo->outage_error =
+        v->standby_error[0] != '\0' && (memo->outage_error || node_is_down(holder));
+    if (memo->outage_error && !node_is_down(holder))
+        set_errors(r, v, "", v->drain_error);
+}
+
 static void look_at(struct round *o, const Skep__Volume *v)
 {
     struct run *r = o->r;
@@ -502,11 +513,7 @@ static void look_at(struct round *o, const Skep__Volume *v)
         draft->returned = false;
         run_commit(r, draft);
     }
-    /* The refusal asks for the host, so it must not wait for the end of the next refresh. */
-    if (run_memo(r, v)->refused && !node_is_down(holder)) {
-        run_memo(r, v)->refused = v->standby_error[0] != '\0';
-        set_errors(r, v, "", v->drain_error);
-    }
+    end_outage_error(r, v, holder);
     if (!follow_mirror(o, v) && !mirror_moves_govern(s, v))
         choose_node(o, v, holder);
     mirror_moves_clear_way(r, v);

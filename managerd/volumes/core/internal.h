@@ -17,7 +17,7 @@ struct memo {
     bool lost;           /* the holder is down or removed */
     uint64_t lost_ms;    /* when this leader first saw that */
     int64_t lost_since;  /* the node's status.since then */
-    bool refused;        /* standby_error says why its policy made no failover */
+    bool outage_error;   /* standby_error was set while the holder was down */
     uint32_t failures;   /* refreshes that failed in a row */
     uint64_t retry_ms;   /* no refresh starts before */
     struct id failed_on; /* the target of the last one that failed */

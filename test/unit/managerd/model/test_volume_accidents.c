@@ -149,6 +149,21 @@ TEST(an_old_copy_is_taken_only_by_an_operator)
     assert_runs_on("n1");
 }
 
+/* The next refresh is not due for an hour. */
+TEST(a_new_leader_ends_the_refusal_of_a_failover_when_the_host_is_back)
+{
+    create_db("volume_standby=1h" FAILOVER);
+    world_node_availability(w, "n1", PAUSE);
+    lose("n0");
+    run_ms(200000);
+    contains(volume("data")->standby_error, "no failover");
+    world_change_leader(w);
+    run_ms(5000);
+    contains(volume("data")->standby_error, "no failover");
+    switch_on("n0");
+    ck_assert_str_eq(volume("data")->standby_error, "");
+}
+
 TEST(a_standby_copy_that_has_left_the_cluster_vouches_for_no_older_one)
 {
     create_db("volume_standby=5s" FAILOVER);
