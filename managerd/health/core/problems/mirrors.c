@@ -329,12 +329,10 @@ static void find_in_comparison(struct scan *s, const Skep__Mirror *m)
 /* The services have gone on elsewhere, so a restore would only set their newer writes aside. */
 static bool find_in_former(struct scan *s, const Skep__Mirror *m)
 {
-    if (!mirrors_is_lost(s->store, m))
+    if (!mirrors_is_lost(s->store, m) ||
+        (mirrors_has_data(s->store, m, true) && mirrors_retired_suffix(m) == NULL))
         return false;
     const struct mirrors_volumes left = mirrors_volumes_of(s->arena, s->store, m, false);
-
-    if (left.count > 0 && mirrors_retired_suffix(m) == NULL)
-        return false;
     Skep__Problem *p = scan_report(
         s, PROBLEM_MIRROR_FORMER, "was lost, and is no longer used",
         "It stays for the data that was left on it, until %s",
