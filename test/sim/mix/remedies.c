@@ -49,7 +49,8 @@ static void check_advised_failover(struct life *l, const Skep__Problem *p)
 
         store_tx_free(tx);
         if (rc < 0 && !is_later && !reasons_may_be_outdated(l))
-            life_break(l, "X4 refused: the advised failover of %s: %s", ref, e.message);
+            life_break(l, "X4 refused: the failover of %s that %s of %s advises: %s", ref, p->code,
+                       p->name, e.message);
     }
 }
 

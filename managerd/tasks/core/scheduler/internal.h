@@ -175,7 +175,8 @@ struct group {
     bool with_volumes;    /* volumes_matter() held */
     bool with_affinities; /* affinities_apply() held */
     bool blocked_by_use;  /* at least one node was only full */
-    uint64_t node_epoch, use_epoch, volume_epoch, affinity_epoch;
+    bool advises;         /* a task's reason says what to do about a lost volume */
+    uint64_t node_epoch, use_epoch, volume_epoch, affinity_epoch, event_count;
     uint64_t retry_at_ms;   /* it is tried again then in any case; 0: not */
     uint64_t explained_ms;  /* last renewal */
     uint64_t explain_at_ms; /* explanations that are still to be written; CORE_NEVER: none */
@@ -195,7 +196,8 @@ struct scheduler {
     char **stopped; /* ids of tasks that were given up before they had a node */
     size_t stopped_count, stopped_capacity, stopped_sent;
     char *log_driver; /* the cluster's default */
-    uint64_t node_epoch, use_epoch;
+    uint64_t node_epoch, use_epoch, event_count;
+    bool explains;       /* a task's new reason is not stored yet */
     uint64_t start_ms;   /* when this leadership began */
     uint64_t retried_ms; /* when blocked groups were last tried */
     size_t stale_count;  /* nodes */

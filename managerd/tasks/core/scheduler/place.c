@@ -60,6 +60,7 @@ static void explain(const struct round *r, const struct item *item, Skep__Reason
     status.error = why;
     status.reason = reason;
     place_write_status(r, item->id, &status);
+    r->s->explains = true;
 }
 
 /* Tells whether n is unfit, and item is to take over from a task that is better kept. A drain
@@ -339,6 +340,7 @@ static bool place_waiting_with_volumes(const struct round *r, struct group *g)
     bool room = true;
 
     g->retry_at_ms = 0;
+    g->advises = false;
     for (struct list *l = g->waiting.next, *next; room && l != &g->waiting; l = next) {
         next = l->next;
         room = claims_have_room(r->s->claims);
@@ -357,6 +359,7 @@ static void block(const struct round *r, struct group *g)
     g->use_epoch = r->s->use_epoch;
     g->volume_epoch = r->s->volume_epoch;
     g->affinity_epoch = r->s->affinity_epoch;
+    g->event_count = r->s->event_count;
     group_queue(r->s, g, true);
 }
 

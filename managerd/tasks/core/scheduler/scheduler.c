@@ -46,6 +46,7 @@ static void scheduler_stop(void *core)
     free(s->log_driver);
     s->log_driver = NULL;
     s->flight_count = s->flight_confirmed = 0;
+    s->explains = false;
     s->stale_count = s->awaited_version = 0;
     s->store = NULL;
     matcher_restart(s->matcher, NULL);
@@ -307,13 +308,13 @@ static void scheduler_on_event(void *core, const struct store_event *ev)
 
     if (s->store == NULL)
         return; /* not leading: start() reads everything */
+    s->event_count++;
     affinities_on_event(s, ev);
     projects_on_event(s, ev);
     upkeep_on_event(s->upkeep, s->store, ev);
-    s->volume_epoch +=
-        ev->kind == SKEP__KIND__KIND_VOLUME || ev->kind == SKEP__KIND__KIND_SERVICE ||
-        ev->kind == SKEP__KIND__KIND_CLUSTER || ev->kind == SKEP__KIND__KIND_MIRROR ||
-        ev->kind == SKEP__KIND__KIND_BACKUP_REPOSITORY; /* for the advice to waiting tasks */
+    s->volume_epoch += ev->kind == SKEP__KIND__KIND_VOLUME ||
+                       ev->kind == SKEP__KIND__KIND_SERVICE ||
+                       ev->kind == SKEP__KIND__KIND_CLUSTER || ev->kind == SKEP__KIND__KIND_MIRROR;
     if (ev->kind == SKEP__KIND__KIND_TASK)
         on_task(s, (const Skep__Task *)ev->before, (const Skep__Task *)ev->after);
     else if (ev->kind == SKEP__KIND__KIND_NODE)
@@ -361,12 +362,14 @@ static void scheduler_loaded(void *core)
 
 /* ---- running ---- */
 
-/* Something happened that may let the group in. */
+/* Something happened that may let the group in, or change its advice. That rests on the plan of a
+ * failover, which looks at other services too, so any event may change it. */
 static bool has_hope(const struct scheduler *s, const struct group *g, uint64_t now_ms)
 {
     return g->node_epoch != s->node_epoch || (g->blocked_by_use && g->use_epoch != s->use_epoch) ||
            (g->with_affinities && g->affinity_epoch != s->affinity_epoch) ||
            (g->with_volumes && g->volume_epoch != s->volume_epoch) ||
+           (g->advises && g->event_count != s->event_count) ||
            (g->retry_at_ms != 0 && g->retry_at_ms <= now_ms);
 }
 
@@ -375,7 +378,7 @@ bool scheduler_reconsiders(void *scheduler, const char *task_id, uint64_t now_ms
     const struct scheduler *s = scheduler;
     const struct item *item = s != NULL ? item_find(s, task_id) : NULL;
 
-    return item != NULL && (s->flight_count > 0 || !item->group->blocked ||
+    return item != NULL && (s->flight_count > 0 || s->explains || !item->group->blocked ||
                             item->group->awaits_matches || has_hope(s, item->group, now_ms));
 }
 
@@ -518,6 +521,7 @@ static void scheduler_on_result(void *core, int rc)
         s->node_epoch += rc == 0;
     }
     s->flight_count = s->flight_confirmed = 0;
+    s->explains = false;
     for (size_t i = 0; i < s->stopped_sent && rc == 0; i++)
         free(s->stopped[i]);
     if (rc == 0) {

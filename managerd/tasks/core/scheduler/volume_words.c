@@ -9,7 +9,13 @@
 
 #define MOVE_HINT "move the volume with 'ctl volume move'"
 
-static char *node_words(struct arena *a, const struct round *r, const struct group *g,
+static char *advice(struct arena *a, const struct round *r, struct group *g, const Skep__Volume *v)
+{
+    g->advises = true;
+    return volume_advice(a, r->env, v, 0);
+}
+
+static char *node_words(struct arena *a, const struct round *r, struct group *g,
                         const Skep__Volume *v)
 {
     const struct scheduler *s = r->s;
@@ -18,12 +24,12 @@ static char *node_words(struct arena *a, const struct round *r, const struct gro
     if (n == NULL)
         return arena_printf(a,
                             ", which is no longer in the cluster; let the host join again, or %s",
-                            volume_advice(a, r->env, v, 0));
+                            advice(a, r, g, v));
     if (node_is_down(n->object))
         return arena_printf(
             a, ", which is down; bring the node back%s, or %s",
             node_reason(n->object) == REASON(NODE_DOWN) ? " (it " UNHEARD_WARNING ")" : "",
-            volume_advice(a, r->env, v, 0));
+            advice(a, r, g, v));
     if (node_is_shutting_down(n->object))
         return arena_strdup(a, ", which is shutting down; the task starts when the node is back");
     Skep__NodeAvailability availability = n->object->spec->availability;
@@ -60,7 +66,7 @@ char *volume_words_not_aside(struct arena *a, const Skep__Volume *v, const Skep_
                                                   : "");
 }
 
-char *volume_words_blocked(struct arena *a, const struct round *r, const struct group *g,
+char *volume_words_blocked(struct arena *a, const struct round *r, struct group *g,
                            const Skep__Volume *v)
 {
     const char *name = volume_name(v), *host = v->holder->hostname;
@@ -70,7 +76,7 @@ char *volume_words_blocked(struct arena *a, const struct round *r, const struct 
             a, "volume %s is being moved from %s; the task starts when that is done", name, host);
     if (volume_is_missing(v))
         return arena_printf(a, "volume %s %s %s; mount its disk there, or %s", name,
-                            volume_loss_text(v->loss), host, volume_advice(a, r->env, v, 0));
+                            volume_loss_text(v->loss), host, advice(a, r, g, v));
     return arena_printf(a, "volume %s is on %s%s", name, host, node_words(a, r, g, v));
 }
 
@@ -117,8 +123,8 @@ static const Skep__Volume *first_claimed(struct arena *a, const struct store *s,
     return NULL;
 }
 
-char *volume_words_mirror(struct arena *a, const struct round *r, const struct group *g,
-                          const char *name, const Skep__Mirror *m)
+char *volume_words_mirror(struct arena *a, const struct round *r, struct group *g, const char *name,
+                          const Skep__Mirror *m)
 {
     const struct scheduler *s = r->s;
     const Skep__Node *host = mirrors_host(s->store, m);

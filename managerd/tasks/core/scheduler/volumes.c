@@ -40,10 +40,6 @@ static void blame(struct planner *p, const Skep__Volume *v)
 {
     p->plan.why = volume_words_blocked(p->a, p->r, p->item->group, v);
     p->plan.moving = volume_moving(v) != NULL;
-    /* The advice depends on whether the node of a copy has room. */
-    p->item->group->blocked_by_use |=
-        v->n_copies > 0 &&
-        (volume_is_missing(v) || node_is_down(store_node(p->r->s->store, v->holder->node_id)));
 }
 
 static void wait_for_volume(struct planner *p, const Skep__Volume *v)

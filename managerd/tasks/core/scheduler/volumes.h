@@ -43,7 +43,7 @@ Skep__VolumeClaim volumes_claim_of(const Skep__Service *service, const struct vo
 /* ---- volume_words.c: each text says which volume is where, and what the operator can do ---- */
 
 /* The task cannot go to v's node. */
-char *volume_words_blocked(struct arena *a, const struct round *r, const struct group *g,
+char *volume_words_blocked(struct arena *a, const struct round *r, struct group *g,
                            const Skep__Volume *v);
 /* Two volumes of the task are on different nodes. */
 char *volume_words_apart(struct arena *a, const Skep__Volume *v, const Skep__Volume *other);
@@ -56,8 +56,8 @@ char *volume_words_one_writer(struct arena *a, const Skep__Volume *v);
 /* The task waits for the node of its container. */
 char *volume_words_container(struct arena *a, const Skep__Node *node);
 /* The task cannot go to the host of a mirror, which is NULL until it is created. */
-char *volume_words_mirror(struct arena *a, const struct round *r, const struct group *g,
-                          const char *name, const Skep__Mirror *m);
+char *volume_words_mirror(struct arena *a, const struct round *r, struct group *g, const char *name,
+                          const Skep__Mirror *m);
 /* Nothing tells which of `count` volumes of one name has the task's data. */
 char *volume_words_ambiguous(struct arena *a, const Skep__Volume *v, const Skep__Volume *other,
                              size_t count);
