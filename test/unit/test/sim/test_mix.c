@@ -333,6 +333,21 @@ TEST(the_refusal_of_a_failover_ends_when_the_host_is_back)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10075103087460036), NULL).broken, "");
 }
 
+TEST(the_advice_to_fail_over_follows_the_affinities_of_a_volumes_other_users)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10024539641200009), NULL).broken, "");
+}
+
+TEST(the_scheduler_tells_when_its_new_advice_is_not_stored_yet)
+{
+    ck_assert_str_eq(mix_run_unfit(UINT64_C(10073053778580108), NULL).broken, "");
+}
+
+TEST(a_lost_mirror_that_no_service_asks_for_is_only_a_notice)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10068152158640190), NULL).broken, "");
+}
+
 TEST(a_copy_that_two_merged_records_list_is_pruned_once)
 {
     ck_assert_str_eq(mix_run_releases(5601759, NULL).broken, "");
