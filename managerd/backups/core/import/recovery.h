@@ -39,7 +39,7 @@ int recovery_next_state(const struct store *s, struct recovery_source *source,
 /* Tells whether a cluster is only a failed attempt at a recovery: no data has come back, and nobody
  * has worked with it. It has nothing that its own source lacks, but may have had fewer hosts. */
 bool recovery_is_failed_attempt(const struct store *s);
-/* Gives a leader's job, when it begins, what depends on whether the cluster is such an attempt. */
+/* Gives a leader's job, when it begins, what depends on recoveries that have failed. */
 void recovery_prepare_job(struct arena *a, const struct store *s, Skep__BackupJob *job);
 /* Tells whether `former`, the source's state, has what the request asks for. */
 bool recovery_state_fits(const struct store *former, const struct recovery_source *source);

@@ -250,14 +250,29 @@ bool recovery_is_failed_attempt(const struct store *s)
     return has_service(s, "", true);
 }
 
+/* The repeated command reads these backups again, and so does a recovery that passes over a failed
+ * attempt. An older state may not know the data for which a service waits. */
+static void keep_sources(struct arena *a, const struct store *s, Skep__BackupJob *job)
+{
+    EACH_OBJECT (Skep__BackupRun, run, s, KIND(BACKUP_RUN)) {
+        const Skep__BackupStep *step = recovery_import_step(run);
+        const char *stack = step != NULL ? step->snapshot->item->stack : NULL;
+
+        if (stack == NULL || run->error[0] == '\0' || run != last_run(s, stack) ||
+            !has_service(s, stack, true))
+            continue;
+        restore_list_add(a, &job->paths, &job->n_paths, step->snapshot->run_id);
+        if (run->until_id[0] != '\0')
+            restore_list_add(a, &job->paths, &job->n_paths, run->until_id);
+    }
+}
+
 void recovery_prepare_job(struct arena *a, const struct store *s, Skep__BackupJob *job)
 {
     if (job->step->action == SKEP__BACKUP_STEP__ACTION__COMPLETE)
         backups_describe(a, s, job, !recovery_is_failed_attempt(s));
-    /* The next recovery passes over a failed attempt's backups, and needs its source instead. */
-    if (job->step->action == SKEP__BACKUP_STEP__ACTION__PRUNE && recovery_is_failed_attempt(s))
-        restore_list_add(a, &job->paths, &job->n_paths,
-                         recovery_import_step(last_run(s, ""))->snapshot->run_id);
+    if (job->step->action == SKEP__BACKUP_STEP__ACTION__PRUNE)
+        keep_sources(a, s, job);
 }
 
 bool recovery_state_fits(const struct store *former, const struct recovery_source *source)

@@ -80,6 +80,33 @@ static bool is_passed_over(void)
                                 &(struct recovery_source){ .request = request, .state = &state });
 }
 
+static bool keeps_its_source(void)
+{
+    Skep__BackupJob *prune = MESSAGE_NEW(&now->arena, backup_job);
+
+    prune->step = MESSAGE_NEW(&now->arena, backup_step);
+    prune->step->action = SKEP__BACKUP_STEP__ACTION__PRUNE;
+    recovery_prepare_job(&now->arena, now->s, prune);
+    return prune->n_paths == 1 && strcmp(prune->paths[0], "first") == 0;
+}
+
+TEST_LOOP(the_backup_of_a_recovery_stays_while_a_service_waits_for_it, 0, 2)
+{
+    add_two_databases();
+    add_service(&old, "cart", IN_STACK("shop") MOUNT("carts"));
+    add_volume("carts", "a", "cart", 1);
+    back_up(NULL);
+    if (_i == 1) {
+        add_repository(now);
+        request->access = NULL;
+        request->stack = (char *)"shop";
+    }
+    recover_fully("orders");
+    ck_assert(is_started("cart") && keeps_its_source());
+    recover_fully(NULL);
+    ck_assert(!keeps_its_source());
+}
+
 TEST_LOOP(a_failed_attempt_is_passed_over_until_it_is_used, 0, 4)
 {
     add_service(&old, "db", MOUNT("orders"));
@@ -88,14 +115,7 @@ TEST_LOOP(a_failed_attempt_is_passed_over_until_it_is_used, 0, 4)
     back_up(NULL);
     recover_fully("orders");
     ck_assert(is_passed_over());
-    CLEANUP_ARENA struct arena scratch = { 0 };
-    Skep__BackupJob *prune = MESSAGE_NEW(&scratch, backup_job);
-
-    prune->step = MESSAGE_NEW(&scratch, backup_step);
-    prune->step->action = SKEP__BACKUP_STEP__ACTION__PRUNE;
-    recovery_prepare_job(&scratch, now->s, prune);
-    ck_assert_uint_eq(prune->n_paths, 1);
-    ck_assert_str_eq(prune->paths[0], "first");
+    ck_assert(keeps_its_source());
     if (_i == 0)
         request->run_id = (char *)"first";
     else if (_i == 1)
