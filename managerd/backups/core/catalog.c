@@ -6,8 +6,8 @@
 
 #include "common/message.h"
 #include "common/text.h"
-#include "common/text_list.h"
 #include "common/text_match.h"
+#include "managerd/backups/core/identity.h"
 
 #define CLOCK_SLACK_NS (3600 * TEXT_NS_PER_S)
 
@@ -114,7 +114,7 @@ static void add_manifest(struct reader *r, const struct stored_snapshot *stored)
         const struct stored_snapshot *found = s->item != NULL ? catalog_uploaded(r->c, s) : NULL;
 
         if (found == NULL && s->item != NULL)
-            LIST_ADD(r->arena, b->removed_count, b->removed_paths, s->item->path);
+            LIST_ADD(r->arena, b->removed_count, b->removed, s->item);
         if (found == NULL || r->named[found - r->c->stored.items])
             continue;
         r->named[found - r->c->stored.items] = true;
@@ -341,7 +341,12 @@ const Skep__BackupSnapshot *catalog_state_of(const struct catalog_backup *b)
 
 bool catalog_has_lost(const struct catalog_backup *b, const Skep__BackupItem *item)
 {
-    return b != NULL && text_list_has(b->removed_paths, b->removed_count, item->path);
+    for (size_t i = 0; b != NULL && i < b->removed_count; i++) {
+        if (strcmp(b->removed[i]->path, item->path) == 0 ||
+            backup_same_owner(b->removed[i], item, NULL))
+            return true;
+    }
+    return false;
 }
 
 const char *catalog_clock_note(struct arena *a, const struct catalog *c)

@@ -30,9 +30,9 @@ struct stored_list {
 };
 
 struct catalog_backup {
-    Skep__BackupManifest m;  /* always has a claim; its snapshots have their present ids */
-    const char *manifest_id; /* NULL: it was put together from tags */
-    char **removed_paths;    /* of the snapshots that the manifest names, and that are gone */
+    Skep__BackupManifest m;     /* always has a claim; its snapshots have their present ids */
+    const char *manifest_id;    /* NULL: it was put together from tags */
+    Skep__BackupItem **removed; /* of the snapshots that the manifest names, and that are gone */
     size_t removed_count;
     bool foreign;  /* set by catalog_view() */
     bool misdated; /* it is dated later than the present, or than a newer backup */
@@ -68,7 +68,8 @@ int catalog_choose(const struct catalog *c, const char *prefix, int64_t at_ns, s
                    struct err *e) MUST_CHECK;
 /* Returns the backup's snapshot of the state, or NULL. */
 const Skep__BackupSnapshot *catalog_state_of(const struct catalog_backup *b);
-/* Tells whether the backup, which may be NULL, had a snapshot of the item that is gone. */
+/* Tells whether the backup, which may be NULL, had a snapshot of the item that is gone. The item
+ * may have had another name then. */
 bool catalog_has_lost(const struct catalog_backup *b, const Skep__BackupItem *item);
 /* Returns a sentence about a backup with a wrong date, or NULL if the view has none. */
 const char *catalog_clock_note(struct arena *a, const struct catalog *c);

@@ -489,31 +489,55 @@ static int plan_data(const struct core_env *env, struct arena *a, const struct r
     return 0;
 }
 
+/* Tells whether a service that the transaction takes back writes to stored data of the stack. */
+static bool will_write(const struct store *s, const Skep__Transaction *t, const char *stack,
+                       const Skep__BackupItem *item)
+{
+    /* Without a target, no replica used it then. */
+    if (!same(item->stack, stack) || item->disposable || item->target[0] == '\0')
+        return false;
+    for (size_t i = 0; i < t->n_actions; i++) {
+        const Skep__StoreAction *x = t->actions[i];
+        const bool stores = x->action_case == SKEP__STORE_ACTION__ACTION_CREATE ||
+                            x->action_case == SKEP__STORE_ACTION__ACTION_UPDATE;
+
+        if (stores && x->update->object_case == SKEP__OBJECT__OBJECT_SERVICE &&
+            restore_service_mounts(s, x->update->service, item, true))
+            return true;
+    }
+    return false;
+}
+
+static bool puts_in_its_place(const Skep__BackupRun *run, const Skep__BackupSnapshot *stored)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupSnapshot *own = run->steps[i]->snapshot;
+
+        if (own != NULL && same(own->id, stored->id) && same(own->item->name, stored->item->name))
+            return true;
+    }
+    return false;
+}
+
 /* A restore reaches only what present services mount. The former ones may write to other data, as
- * to a folder from before `up --store`, which would then be of another time than the rest. */
-static int check_reaches_all(const struct store *s, const Skep__BackupManifest *backup,
+ * from before a rename or `up --store`, which would then be of another time than the rest. */
+static int check_reaches_all(const struct store *s, const struct catalog_backup *b,
                              const Skep__BackupRun *run, const Skep__Transaction *t, struct err *e)
 {
-    for (size_t i = 0; i < backup->n_snapshots; i++) {
-        const Skep__BackupSnapshot *stored = backup->snapshots[i];
-        /* Without a target, no replica used it then. */
-        bool is_left = same(stored->item->stack, run->stack) && !stored->item->disposable &&
-                       stored->item->target[0] != '\0';
+    for (size_t i = 0; i < b->removed_count; i++) {
+        if (will_write(s, t, run->stack, b->removed[i]))
+            return err_set(e, ERR_NOT_FOUND,
+                           "cannot restore %.64s: its snapshot was removed from the backup",
+                           b->removed[i]->name);
+    }
+    for (size_t i = 0; i < b->m.n_snapshots; i++) {
+        const Skep__BackupSnapshot *stored = b->m.snapshots[i];
 
-        for (size_t k = 0; k < run->n_steps; k++)
-            is_left &= !run->steps[k]->snapshot || !same(run->steps[k]->snapshot->id, stored->id);
-        for (size_t k = 0; is_left && k < t->n_actions; k++) {
-            const Skep__StoreAction *x = t->actions[k];
-            const bool writes = x->action_case == SKEP__STORE_ACTION__ACTION_CREATE ||
-                                x->action_case == SKEP__STORE_ACTION__ACTION_UPDATE;
-
-            if (writes && x->update->object_case == SKEP__OBJECT__OBJECT_SERVICE &&
-                restore_service_mounts(s, x->update->service, stored->item, true))
-                return err_set(e, ERR_PRECONDITION,
-                               "this would not restore %.64s; stop the project, roll back without "
-                               "--with-data, and run 'ctl backup restore --stack %.40s --at %.12s'",
-                               stored->item->name, run->stack, stored->run_id);
-        }
+        if (!puts_in_its_place(run, stored) && will_write(s, t, run->stack, stored->item))
+            return err_set(e, ERR_PRECONDITION,
+                           "this would not restore %.64s; stop the project, roll back without "
+                           "--with-data, and run 'ctl backup restore --stack %.40s --at %.12s'",
+                           stored->item->name, run->stack, stored->run_id);
     }
     return 0;
 }
@@ -547,7 +571,7 @@ static int plan_rollback(const struct core_env *env, struct arena *a, const stru
     rc = restore_roll_back(env, a, run, trial, e);
     if (rc == 0)
         rc = check_reaches_all(env->store,
-                               &catalog_backup(q->catalog, run->steps[0]->snapshot->run_id)->m, run,
+                               catalog_backup(q->catalog, run->steps[0]->snapshot->run_id), run,
                                store_tx_message(trial), e);
     store_tx_free(trial);
     if (rc < 0)
