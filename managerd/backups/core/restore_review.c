@@ -317,7 +317,7 @@ static void review_data(struct planner *p, const Skep__BackupSnapshot *snapshot)
 
     planner_review_age(p, snapshot);
     if (present != NULL && present->identity[0] != '\0' && p->q->request->run_id[0] == '\0' &&
-        !same(present->identity, snapshot->identity))
+        !backup_same_origin(present->identity, snapshot->identity))
         warn(p, arena_printf(p->arena,
                              "%s was restored from backup %.12s, and this backup has other data, "
                              "of %s.",

@@ -449,6 +449,15 @@ TEST(a_second_restore_warns_if_the_newest_backup_has_other_data)
     ck_assert(!run->misfit);
 }
 
+TEST(a_second_restore_takes_a_renamed_copy_for_the_same_data)
+{
+    begin_after_restore("", 2);
+    add_snapshot(VOLUME("data") "identity=twin#real");
+    add_snapshot(VOLUME("data") "identity=real run_id=old taken_at=1");
+    ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
+    ck_assert(!run->misfit);
+}
+
 /* Until its next backup, the data that has come back looks like former data. */
 TEST_LOOP(restored_data_cannot_be_removed_before_its_next_backup, 0, 2)
 {
