@@ -371,16 +371,11 @@ static const struct sim_snapshot *expected(const struct site *s, const struct at
     return newest_named(s, a, name_of(used));
 }
 
-/* "A task's volumes and folders come from the newest backup that has all of them"
- * (docs/reference/restores.md). */
-static const struct sim_snapshot *expected_together(const struct site *s, struct attempt a,
-                                                    enum datum_index d)
+/* Returns the snapshot of DATA or WAL in the newest backup that has both, or NULL. */
+static const struct sim_snapshot *newest_of_pair(const struct site *s, struct attempt a,
+                                                 enum datum_index d)
 {
-    const struct sim_snapshot *own = expected(s, &a, d);
-
-    if (own == NULL || a.imports || a.continues || a.names_run || (d != DATA && d != WAL))
-        return own;
-    const struct sim_snapshot *x = own, *other;
+    const struct sim_snapshot *x = expected(s, &a, d), *other;
 
     while (x != NULL && (other = expected(s, &a, d == DATA ? WAL : DATA)) != NULL) {
         if (note_of(x)->moment == note_of(other)->moment)
@@ -388,7 +383,31 @@ static const struct sim_snapshot *expected_together(const struct site *s, struct
         a.moment = MIN(note_of(x)->moment, note_of(other)->moment);
         x = expected(s, &a, d);
     }
-    return own;
+    return NULL;
+}
+
+static bool needs_pair(const struct attempt *a)
+{
+    return !a->imports && !a->continues && !a->names_run && is_asked_for(a, DATA);
+}
+
+/* "A task's volumes and folders come from the newest backup that has all of them"
+ * (docs/reference/restores.md). */
+static const struct sim_snapshot *expected_together(const struct site *s, const struct attempt *a,
+                                                    enum datum_index d)
+{
+    const struct sim_snapshot *x =
+        needs_pair(a) && (d == DATA || d == WAL) ? newest_of_pair(s, *a, d) : NULL;
+
+    return x != NULL ? x : expected(s, a, d);
+}
+
+/* A restore is refused if "each of a task's volumes and folders has backups, but no backup has all
+ * of them" (docs/reference/restores.md). */
+static bool is_refused_for_pair(const struct site *s, const struct attempt *a)
+{
+    return a->rc < 0 && needs_pair(a) && site_has(s, WAL) && expected(s, a, DATA) != NULL &&
+           expected(s, a, WAL) != NULL && newest_of_pair(s, *a, DATA) == NULL;
 }
 
 static bool service_lacks_backup(const struct site *s, const struct attempt *a, enum datum_index d)
@@ -403,20 +422,18 @@ static bool service_lacks_backup(const struct site *s, const struct attempt *a, 
 
 static void check_files(struct site *s, const struct attempt *a, enum datum_index d)
 {
-    const struct sim_snapshot *wanted = expected_together(s, *a, d);
+    const struct sim_snapshot *wanted = expected_together(s, a, d);
     const struct folder *f = site_folder(s, d);
     const char *error = error_of(s, a);
     struct watch *w = &s->watches[d];
-    bool may_fail = error[0] != '\0' && (a->is_disturbed || service_lacks_backup(s, a, d));
+    bool may_fail = error[0] != '\0' &&
+                    (a->is_disturbed || service_lacks_backup(s, a, d) || is_refused_for_pair(s, a));
 
     if (wanted == NULL)
         return;
     if (f == NULL) {
         w->changes += a->stack != NULL ? 2 : 0; /* it may have got a part of its data */
-        /* "Data that is newer than the backup [...] stays and gets only a note"
-         * (docs/reference/restores.md). If that data is lost, its service goes on waiting. */
-        if (!may_fail &&
-            !(a->names_run && a->before[d].version == 0 && service_lacks_backup(s, a, d)))
+        if (!may_fail)
             months_break(s->m, "K12: %s does not come back: %s", w->name,
                          error[0] != '\0' ? error : "its service does not run");
     } else if (f->content.payload.version == wanted->content.payload.version) {
