@@ -161,6 +161,22 @@ static void import_cluster(struct import *im, const void *object)
                     "this cluster keeps its own HTTPS settings, which differ from the former ones");
 }
 
+/* Tells whether the last backup in a record, which may be NULL, is gone. Its time only names it,
+ * because a wrong clock gives no order. The times of 0.4.0's snapshots are whole seconds. */
+static bool has_expired(struct restore_range range, const Skep__BackupRecord *record)
+{
+    if (record == NULL || record->succeeded_at == 0)
+        return false;
+    for (size_t i = 0; i < range.count; i++) {
+        const Skep__BackupSnapshot *s = range.snapshots[i];
+
+        if (strcmp(s->item->path, record->item->path) == 0 &&
+            s->taken_at / TEXT_NS_PER_S == record->succeeded_at / TEXT_NS_PER_S)
+            return false;
+    }
+    return true;
+}
+
 /* Returns the snapshot before the newest one at a path, if the newest has put new data in its
  * place. A restore does that on purpose, but a dump may have been made before anybody loaded it. */
 static const Skep__BackupSnapshot *find_replaced(struct arena *a, struct restore_range range,
@@ -186,11 +202,8 @@ static const Skep__BackupSnapshot *find_replaced(struct arena *a, struct restore
     if (strcmp(before->source, newest->source) == 0 &&
         !backup_has_shrunk(before, newest->size_bytes, newest->files))
         return NULL;
-    /* If the state knows of a backup in between, which has expired, it knows of the change too. The
-     * times of 0.4.0's snapshots are whole seconds. */
-    if (record != NULL && record->succeeded_at - before->taken_at >= TEXT_NS_PER_S)
-        return NULL;
-    return before;
+    /* If the state knows of a backup in between, which has expired, it knows of the change too. */
+    return has_expired(range, record) ? NULL : before;
 }
 
 Skep__BackupSnapshot *import_former_data(struct import *im, const char *path)

@@ -20,6 +20,7 @@ static const struct {
       false }, /* accepted after a backup that has expired */
     { RECORD "records[0].succeeded_at=2h", true, false },   /* an empty dump has expired */
     { RECORD "records[0].succeeded_at=30m", false, false }, /* the clock was behind */
+    { RECORD "records[0].succeeded_at=30m", true, false },  /* both of these */
     { RECORD "records[0].succeeded_at=0", false, false },   /* `down` and `up` renew the record */
 };
 
