@@ -531,6 +531,21 @@ TEST(a_restore_fails_for_a_volume_whose_backups_the_next_owner_has_removed)
     ck_assert_str_eq(mix_run_months(UINT64_C(10023595618447448), NULL).broken, "");
 }
 
+TEST(volumes_that_are_in_no_backup_together_are_not_restored)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10033236813880121), NULL).broken, "");
+}
+
+TEST(a_recovery_that_has_brought_a_part_back_can_be_repeated_after_a_night)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10042688017740047), NULL).broken, "");
+}
+
+TEST(a_wrong_clock_makes_no_recovery_report_accepted_data)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10091550000000467), NULL).broken, "");
+}
+
 TEST(the_next_owner_need_not_keep_a_state_for_a_former_one)
 {
     ck_assert_str_eq(mix_run_months(UINT64_C(10073500000040192), NULL).broken, "");
