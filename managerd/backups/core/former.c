@@ -9,10 +9,13 @@
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 
-/* The next backup clears `forced` (backup_records_complete()), so no stored times are compared. */
-static bool has_replaced(const Skep__VolumeOperation *op)
+/* A wrong clock can date the record's backup after an operation that followed it. That of the
+ * volume is safe, because the end of a forced failover dates it back. */
+static bool has_replaced(const Skep__VolumeOperation *op, const struct backup_item *it)
 {
-    return op != NULL && op->forced && op->error[0] == '\0';
+    return op != NULL && op->forced && op->error[0] == '\0' &&
+           (op->ended_at == 0 || it->record == NULL || it->record->succeeded_at < op->started_at ||
+            it->volume->backed_up_at < op->ended_at);
 }
 
 /* Unlike restore_unsaved(), this also finds a restore whose volume was replaced since. */
@@ -47,8 +50,8 @@ int backup_former_check(const struct store *s, const Skep__BackupRemoveRequest *
     for (const struct backup_item *it = all.items; it < all.items + all.count; it++) {
         const Skep__BackupSnapshot *restored = restore_unsaved(s, it);
         bool named = backup_item_is_named(it->item, request->name);
-        bool replaced = it->volume != NULL && (has_replaced(it->volume->operation) ||
-                                               has_replaced(it->volume->last_move));
+        bool replaced = it->volume != NULL && (has_replaced(it->volume->operation, it) ||
+                                               has_replaced(it->volume->last_move, it));
 
         if ((replaced && (named || strcmp(it->item->service, request->name) == 0)) ||
             (it->volume != NULL && names_restore(s, it, request->name)) ||

@@ -122,11 +122,6 @@ void backup_records_complete(struct backup_pass *p)
         Skep__Volume v = *old;
 
         v.backed_up_at = step->started_at;
-        /* The repository now knows the data that a forced failover has brought back. */
-        if (v.last_move != NULL && v.last_move->ended_at <= step->started_at) {
-            v.last_move = arena_dup(p->arena, v.last_move, sizeof(*v.last_move));
-            v.last_move->forced = false;
-        }
         store_tx_update(p->tx, &v.base, old->meta->version, 0);
     }
 }

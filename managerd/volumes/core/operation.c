@@ -250,6 +250,8 @@ static void end(struct run *r, Skep__Volume *draft, const char *error)
     op->ended_at = r->env->wall_ns;
     op->error = (char *)error;
     draft->last_move = op;
+    if (op->forced) /* no earlier backup may seem to have the data that has come back */
+        draft->backed_up_at = MIN(draft->backed_up_at, op->ended_at - 1);
 }
 
 static void give_up(struct run *r, Skep__Volume *draft, const char *error)

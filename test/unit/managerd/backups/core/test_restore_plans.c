@@ -577,13 +577,21 @@ TEST_LOOP(a_removal_waits_for_the_backup_of_a_copy_that_came_back, 0, 3)
 
     p.run = MESSAGE_NEW(&f.arena, backup_run);
     spec_set_all(&p.run->base, &f.arena,
-                 "steps[0].state=DONE steps[0].started_at=8 " RESTORED
+                 "started_at=8 steps[0].state=DONE steps[0].started_at=8 " RESTORED
                  "item.path=/skep/volumes/data");
     p.run->steps[0]->volume_id = volume_first_named(f.s, "data")->id;
     backup_records_load(&p);
     backup_records_complete(&p);
     ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
     ck_assert_int_eq(check_removal("data"), _i < 2 ? -ERR_PRECONDITION : 0);
+}
+
+/* 0.6.0 has stored such volumes. */
+TEST(a_removal_needs_no_second_backup_of_a_copy_that_came_back)
+{
+    begin_after_junk(
+        "last_move.forced=true last_move.started_at=3 last_move.ended_at=4 backed_up_at=5");
+    ck_assert_int_eq(check_removal("data"), 0);
 }
 
 /* The volume was made again since the restore, and the last backup is dated after that. */

@@ -58,6 +58,26 @@ TEST(a_released_volume_does_not_block_a_failover)
     ck_assert_msg(disks_failover(d, "data") == 0, "%s", w->e.message);
 }
 
+TEST(no_backup_under_a_wrong_clock_seems_to_follow_a_forced_failover)
+{
+    Skep__VolumeBackupRequest backup = SKEP__VOLUME_BACKUP_REQUEST__INIT;
+    Skep__VolumeFailoverRequest failover = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+    const int64_t hour_ns = INT64_C(3600) * 1000000000;
+
+    create("db", DATA "data");
+    ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
+    run_ms(20 * 1000);
+    backup.ref = failover.ref = (char *)"data";
+    failover.from = (char *)"n0";
+    w->wall_ns += hour_ns;
+    ck_assert_int_eq(world_change(w, control_volume_backup, &backup.base), 0);
+    w->wall_ns -= hour_ns;
+    ck_assert_int_eq(world_change(w, control_volume_failover, &failover.base), 0);
+    run_ms(20 * 1000);
+    ck_assert(volume("data")->last_move->forced);
+    ck_assert_int_lt(volume("data")->backed_up_at, volume("data")->last_move->ended_at);
+}
+
 TEST(fresh_does_not_wait_for_a_drain_that_keeps_failing)
 {
     create("db", "volume_policy=VOLUME_POLICY_FRESH" DATA "data");
