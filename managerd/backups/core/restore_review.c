@@ -7,6 +7,7 @@
 #include "managerd/backups/core/restore_planner.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/backups/core/words.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -110,7 +111,9 @@ static const char *why_it_cannot_stay(const struct planner *p, const struct cata
 {
     if (p->copy != NULL || it->item->disposable)
         return NULL;
-    if (catalog_has_lost(b, it->item))
+    /* Scripts restore a stack after `backup rm` of a part, so that fails only with protection. */
+    if (catalog_has_lost(b, it->item) &&
+        (p->q->request->revision != 0 || protected_project(p->env->store, it->item->stack) != NULL))
         return "its snapshot was removed from the backup";
     if (it->volume != NULL && volume_is_gone(p->env->store, it->volume) &&
         p->q->request->revision == 0)

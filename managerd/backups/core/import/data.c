@@ -7,6 +7,7 @@
 #include "common/text_list.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/model/image_use.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/restores.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
@@ -379,6 +380,7 @@ static void restore_volume(struct import *im, const struct backup_item *it)
         return;
     }
     if (has_data && !has_snapshot && is_own(im, it) && !it->item->disposable &&
+        protected_project(im->trial, im->stack) != NULL &&
         catalog_has_lost(catalog_backup(im->source->catalog, im->source->state->run_id),
                          it->item)) {
         part.service_count = 0; /* the services start on the present data */

@@ -1,5 +1,6 @@
 /* Tests that a restore fails for data that it leaves out, unless that is newer than the backup. */
 #include "managerd/backups/core/restore.h"
+#include "managerd/model/protected.h"
 #include "managerd/store/revisions.h"
 #include "test/lib/recovery_rig.h"
 
@@ -67,8 +68,23 @@ static void release_with_log(const char *target)
     add_volume("log", "a", DB, 1);
 }
 
+static void protect_shop(struct fixture *f)
+{
+    add(f, MESSAGE_NEW(&f->arena, project),
+        arena_printf(&f->arena, "id=%s name=shop", protected_id("shop").s));
+}
+
+/* Scripts of 0.6.0 rely on this. */
+TEST(a_removed_snapshot_gets_only_a_note_without_protection)
+{
+    restore_in_place(back_up_shop(REMOVED));
+    ck_assert_uint_eq(run->n_gaps, 0);
+    ck_assert(has_note("wal is not in the backup, and stays"));
+}
+
 TEST_LOOP(a_volume_whose_snapshot_was_removed_is_not_taken_for_newer, 0, 2)
 {
+    protect_shop(&old);
     restore_in_place(back_up_shop(_i == 1 ? REMOVED : NEVER_MADE));
     ck_assert_uint_eq(run->n_gaps, _i);
     ck_assert_int_eq(has_note("wal is not in the backup, and stays"), _i == 0);
@@ -76,6 +92,7 @@ TEST_LOOP(a_volume_whose_snapshot_was_removed_is_not_taken_for_newer, 0, 2)
 
 TEST_LOOP(a_renamed_volume_whose_snapshot_was_removed_is_not_taken_for_newer, 0, 2)
 {
+    protect_shop(&old);
     const struct catalog *c = back_up_shop(REMOVED);
 
     release_with_log(_i == 1 ? "/w" : "/other");
@@ -104,16 +121,18 @@ TEST(a_lost_volume_is_not_said_to_stay)
     ck_assert_str_eq(run->gaps[0]->item->name, "wal");
 }
 
-TEST_LOOP(a_removed_stack_starts_on_a_volume_whose_snapshot_was_removed_but_fails, 0, 2)
+TEST_LOOP(a_removed_stack_starts_on_a_volume_whose_snapshot_was_removed_but_fails, 0, 3)
 {
     struct recovery_source source = { .request = request,
-                                      .catalog = back_up_shop(_i == 1 ? REMOVED : NEVER_MADE) };
+                                      .catalog = back_up_shop(_i > 0 ? REMOVED : NEVER_MADE) };
     Skep__Volume wal = *volume_first_named(old.s, "wal");
     const struct core_env env = present_env();
     struct recovery *r = NULL;
 
     add_node(now, "a");
     add_repository(now);
+    if (_i < 2)
+        protect_shop(now);
     wal.meta = NULL;
     add(now, &wal, "");
     request->access = NULL;
@@ -128,5 +147,5 @@ TEST_LOOP(a_removed_stack_starts_on_a_volume_whose_snapshot_was_removed_but_fail
     recovery_free(r);
     finish_failing_at(SKEP__BACKUP_STEP__ACTION__FETCH, NULL);
     ck_assert(is_started(DB));
-    ck_assert_int_eq(run->error[0] != '\0', _i);
+    ck_assert_int_eq(run->error[0] != '\0', _i == 1);
 }
