@@ -586,13 +586,15 @@ static int look_at_start(struct watch *watch, struct context *scratch, struct er
 }
 
 /* Returns the time in which a health check under way ends, and the next one passes and is reported.
- * Only agents know the settings of an image's check. */
-static uint64_t further_check_ms(const Skep__HealthConfig *h)
+ * Only agents know the settings of an image's check. A script that expects a prompt failure waits
+ * no longer than for a default check, and gets that failure instead of a timeout. */
+static uint64_t further_check_ms(const Skep__HealthConfig *h, uint64_t timeout_s)
 {
     int64_t interval_ms = h != NULL && h->interval > 0 ? h->interval / TEXT_NS_PER_MS : CHECK_MS;
     int64_t timeout_ms = h != NULL && h->timeout > 0 ? h->timeout / TEXT_NS_PER_MS : CHECK_MS;
+    uint64_t ms = (uint64_t)MIN(timeout_ms + interval_ms, 2 * (int64_t)CHECK_MS) + STALL_MS;
 
-    return (uint64_t)(timeout_ms + interval_ms) + STALL_MS;
+    return timeout_s > 0 ? MIN(ms, MIN(timeout_s, UINT32_MAX) * 1000) : ms;
 }
 
 int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code, struct err *e)
@@ -623,7 +625,8 @@ int wait_started(struct ctl *c, const struct wait_options *o, int *ret_exit_code
         x->must_be_healthy = strings_has(&o->must_be_healthy, service_name(s)) ||
                              goal_is_required(o->services, s, SKEP__DEPENDENCY__CONDITION__HEALTHY);
         if (strings_has(&o->rechecked, service_name(s)))
-            x->recheck_ms = w.progress_ms + further_check_ms(s->spec->task->container->healthcheck);
+            x->recheck_ms = w.progress_ms +
+                            further_check_ms(s->spec->task->container->healthcheck, o->timeout_s);
         x->told_of_volume = ties_anonymous_path(s->spec, s) != NULL;
         if (u != NULL && s->update_status != NULL)
             w.stall_ms = MAX(w.stall_ms,

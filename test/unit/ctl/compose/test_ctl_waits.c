@@ -384,10 +384,11 @@ static const struct {
     uint64_t cured_s;
     bool rechecked;
     enum outcome outcome;
+    uint64_t wait_timeout_s;
 } cures[] = {
-    { 0, 0, 60, true, OUTCOME_CONVERGED }, { 120, 40, 160, true, OUTCOME_CONVERGED },
-    { 0, 0, 90, true, OUTCOME_FAILED },    { 1, 1, 30, true, OUTCOME_FAILED },
-    { 0, 0, 1, false, OUTCOME_FAILED },
+    { 0, 0, 60, true, OUTCOME_CONVERGED, 600 }, { 120, 40, 160, true, OUTCOME_FAILED, 600 },
+    { 0, 0, 90, true, OUTCOME_FAILED, 600 },    { 1, 1, 30, true, OUTCOME_FAILED, 600 },
+    { 0, 0, 1, false, OUTCOME_FAILED, 600 },    { 0, 0, 60, true, OUTCOME_FAILED, 15 },
 };
 
 TEST_LOOP(a_service_that_the_command_may_have_cured_gets_one_further_check, 0, ARRAY_LEN(cures))
@@ -400,7 +401,7 @@ TEST_LOOP(a_service_that_the_command_may_have_cured_gets_one_further_check, 0, A
     struct wait_options options = { .services = &services,
                                     .since = SITUATION_BEFORE,
                                     .verify = true,
-                                    .timeout_s = 600,
+                                    .timeout_s = cures[_i].wait_timeout_s,
                                     .on_look = cure_in_time,
                                     .ctx = &p };
     Skep__HealthConfig check = SKEP__HEALTH_CONFIG__INIT;
