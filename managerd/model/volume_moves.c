@@ -6,6 +6,7 @@
 #include "common/model/node.h"
 #include "common/model/service.h"
 #include "managerd/model/mirrors.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 
@@ -70,7 +71,10 @@ uint64_t volume_job_wait_ms(const struct store *s, const Skep__Volume *v, int64_
     const struct volume_tasks tasks = volume_tasks_on(&a, s, volume_name(v), node->id);
 
     for (size_t i = 0; i < tasks.count; i++) {
-        if (tasks.items[i]->desired_state == SKEP__TASK_STATE__TASK_COMPLETE)
+        const Skep__Service *service = store_service(s, tasks.items[i]->service_id);
+
+        if (tasks.items[i]->desired_state == SKEP__TASK_STATE__TASK_COMPLETE && service != NULL &&
+            protected_service(s, service->spec) != NULL)
             return (uint64_t)left_ms;
     }
     return 0;

@@ -9,7 +9,8 @@
 bool volume_follows_drain(const struct store *s, const Skep__Volume *v);
 /* Tells whether t keeps running on its drained node until a volume of its is copied. */
 bool volume_keeps_task(const struct store *s, const Skep__Task *t);
-/* Returns for how long the drain of v's node still lets a job finish that mounts v, or 0. */
+/* Returns for how long the drain of v's node still lets a protected job finish that mounts v, or 0.
+ * Other jobs are not awaited, because the move can then end after the deadline. */
 uint64_t volume_job_wait_ms(const struct store *s, const Skep__Volume *v, int64_t wall_ns);
 /* Tells whether a volume of t is on its way to another node. */
 bool volume_moves_for(const struct store *s, const Skep__Task *t);

@@ -1,5 +1,6 @@
 /* Replaces the tasks that have ended or lost their node, and lets held-back tasks start. */
 #include "managerd/model/failed_start.h"
+#include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
 #include "managerd/tasks/core/orchestrator/rules/rules.h"
 
@@ -92,13 +93,14 @@ static void return_to_former(struct pass *p, struct slot *s)
     new_task(p, s, &plan);
 }
 
-/* The move of a volume ends with a start, whatever the restart policy says. Only a job that must
- * not be repeated keeps to its policy, because it may have done half of its work. */
+/* The move of a volume ends with a start, whatever the restart policy says. Only a protected job
+ * that must not be repeated keeps to its policy, because it may have done half of its work. */
 static bool starts_after_move(struct pass *p, const Skep__Task *t)
 {
     if (task_has_ended(t) || !task_follows_volume(p, t))
         return false;
     return !service_is_job(p->service->spec) ||
+           protected_service(p->env->store, p->service->spec) == NULL ||
            t->status->state < SKEP__TASK_STATE__TASK_STARTING ||
            !restart_is_at_most_once(p, revision_after(p, t));
 }

@@ -315,11 +315,22 @@ TEST(so_does_a_copy_that_a_move_has_left)
     " replicated_job.max_concurrent=1 task.container.image=exit-25:1 "                             \
     "task.restart.condition=RESTART_NONE task.container.mounts[0].read_only=true" DATA
 
+#define IN_SHOP "annotations.labels[0].key=" STACK_LABEL " annotations.labels[0].value=shop "
+
+static void protect_shop(void)
+{
+    Skep__ProjectProtectRequest req = SKEP__PROJECT_PROTECT_REQUEST__INIT;
+
+    req.name = (char *)"shop";
+    req.protect = true;
+    ck_assert_int_eq(world_change(w, control_project_protect, &req.base), 0);
+}
+
 static void start_report(const char *assignments)
 {
     CLEANUP_ARENA struct arena a = { 0 };
 
-    create("report", arena_printf(&a, "schedule.expression=@yearly%s", assignments));
+    create("report", arena_printf(&a, IN_SHOP "schedule.expression=@yearly%s", assignments));
     ck_assert_int_eq(world_service_trigger(w, "report"), 0);
     run_ms(2000);
 }
@@ -340,6 +351,7 @@ TEST(a_drain_with_a_deadline_lets_a_job_finish_before_its_volume_moves)
     create("shop_web", SPEC_OF_PROJECT " task.container.image=web:1" DATA "att");
     create("shop_db", SPEC_OF_PROJECT " task.container.image=db:1" DATA "data");
     create("other", DATA "other");
+    protect_shop();
     start_report(JOB_OF_25_S "att");
     world_node_drain_within(w, "n0", SECONDS(120));
     run_ms(18 * 1000);
@@ -357,6 +369,7 @@ TEST(a_drain_with_a_deadline_lets_a_job_finish_before_its_volume_moves)
 TEST_LOOP(a_move_does_not_repeat_a_run_without_restarts, 0, 3)
 {
     create("db", "task.restart.condition=RESTART_NONE" DATA "data");
+    protect_shop();
     start_report(JOB_OF_25_S "data");
     if (_i == 0)
         ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
@@ -371,6 +384,19 @@ TEST_LOOP(a_move_does_not_repeat_a_run_without_restarts, 0, 3)
     ck_assert_str_eq(disks_writer(d, "data"), "n1");
 }
 
+/* Scripts of 0.6.0 expect the drain to end before its deadline, and the run to succeed. */
+TEST(a_drain_moves_an_unprotected_run_at_once_and_starts_it_again)
+{
+    create("db", DATA "data");
+    start_report(JOB_OF_25_S "data");
+    world_node_drain_within(w, "n0", SECONDS(120));
+    run_ms(10 * 1000);
+    ck_assert_str_ne(volume("data")->holder->node_id, "n0");
+    run_ms(40 * 1000);
+    ck_assert_uint_eq(task_count("report"), 2);
+    ck_assert_int_eq(first_run()->state, SKEP__SCHEDULE_RUN__STATE__SUCCEEDED);
+}
+
 /* Compose's `no` promises less than the condition none. */
 TEST_LOOP(a_move_repeats_a_job_only_if_its_policy_allows_that, 0, 3)
 {
@@ -379,9 +405,11 @@ TEST_LOOP(a_move_repeats_a_job_only_if_its_policy_allows_that, 0, 3)
     CLEANUP_ARENA struct arena a = { 0 };
 
     create("db", DATA "data");
-    create("job",
-           arena_printf(&a, "replicated_job.total_completions=1" JOB_OF_25_S "data task.restart.%s",
-                        policies[_i]));
+    protect_shop();
+    create("job", arena_printf(&a,
+                               IN_SHOP "replicated_job.total_completions=1" JOB_OF_25_S
+                                       "data task.restart.%s",
+                               policies[_i]));
     ck_assert_int_eq(disks_move(d, "data", "n1"), 0);
     run_ms(60 * 1000);
     ck_assert_uint_eq(task_count("job"), _i == 0 ? 1 : 2);

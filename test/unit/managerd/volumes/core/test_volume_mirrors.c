@@ -35,10 +35,16 @@ TEST(jobs_and_readers_follow_the_data)
 
 TEST(a_drain_with_a_deadline_lets_a_job_finish_before_its_mirror_changes_sides)
 {
-    deploy("db", MIRROR DATA);
+    Skep__ProjectProtectRequest req = SKEP__PROJECT_PROTECT_REQUEST__INIT;
+
+    req.name = keep("shop");
+    req.protect = true;
+    ck_assert_int_eq(world_change(&w, control_project_protect, &req.base), 0);
+    deploy("db", SHOP_MIRROR DATA);
     run_s(6);
-    deploy("job", "replicated_job.total_completions=1 task.container.image=exit-25:1" DATA MOUNT(
-                      0) "read_only=true");
+    deploy("job",
+           IN_SHOP " replicated_job.total_completions=1 task.container.image=exit-25:1" DATA MOUNT(
+               0) "read_only=true");
     run_s(3);
     const char *host = active();
 
