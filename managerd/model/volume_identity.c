@@ -262,6 +262,18 @@ const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volu
     return best;
 }
 
+/* A failover also keeps copies that seem older than its own. A script that names the node of the
+ * standby copy does not expect one of them there. */
+static bool yields_to_standby(const Skep__Volume *v, const Skep__VolumeCopy *c)
+{
+    const Skep__VolumeCopy *standby = volume_standby(v);
+
+    return c->role == ROLE(SUPERSEDED) && v->last_move != NULL &&
+           c->taken_at < v->last_move->taken_at && standby != NULL &&
+           volume_copy_is_complete(standby) &&
+           strcmp(standby->host->node_id, c->host->node_id) == 0;
+}
+
 int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeCopy **ret,
                      struct err *e)
 {
@@ -270,7 +282,7 @@ int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeC
 
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
-        bool named = strcmp(c->host->hostname, ref) == 0 ||
+        bool named = (strcmp(c->host->hostname, ref) == 0 && !yields_to_standby(v, c)) ||
                      (strlen(ref) >= ID_PREFIX_CHARS_MIN && strncmp(c->id, ref, strlen(ref)) == 0);
 
         if (named && volume_copy_is_complete(c)) {

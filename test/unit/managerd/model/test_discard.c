@@ -244,6 +244,22 @@ TEST_LOOP(a_failover_keeps_a_pass_that_was_never_reported, 0, 2)
     ck_assert_int_eq(c->role, VOLUME_ROLE(SUPERSEDED));
 }
 
+TEST(the_standby_copy_is_found_by_its_node_beside_an_older_one_that_a_failover_has_kept)
+{
+    static const char *const tour[] = { "n2", "n1", "n0" };
+    const Skep__VolumeCopy *c = NULL;
+
+    world_node_availability(w, "n3", PAUSE);
+    for (size_t i = 0; i < ARRAY_LEN(tour); i++) {
+        ck_assert_int_eq(disks_move(d, "data", tour[i]), 0);
+        run_ms(20000);
+    }
+    fail_over_to_n1();
+    ck_assert_int_eq(copy_on("n2")->role, VOLUME_ROLE(SUPERSEDED));
+    ck_assert_msg(volume_find_copy(volume("data"), "n2", &c, &w->e) == 0, "%s", w->e.message);
+    ck_assert_int_eq(c->role, VOLUME_ROLE(STANDBY));
+}
+
 TEST(an_unfinished_copy_that_a_failover_has_kept_goes_after_a_day)
 {
     ck_assert_int_eq(disks_move(d, "data", "n2"), 0);
