@@ -437,24 +437,15 @@ static const char *listed_as_former(void)
     return text;
 }
 
-TEST(a_second_restore_warns_if_the_newest_backup_has_other_data)
+TEST_LOOP(a_second_restore_warns_of_other_data_but_not_of_a_renamed_copy, 0, 2)
 {
     begin_after_restore("", 2);
-    add_snapshot(VOLUME("data") "identity=empty");
+    add_snapshot(_i == 0 ? VOLUME("data") "identity=empty" : VOLUME("data") "identity=twin#real");
     add_snapshot(VOLUME("data") "identity=real run_id=old taken_at=1");
     ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
-    ck_assert(run->misfit);
-    contains(notes(), "was restored from backup old");
+    ck_assert_int_eq(run->misfit, _i == 0);
+    ck_assert_int_eq(strstr(notes(), "was restored from backup old") != NULL, _i == 0);
     ck_assert_str_eq(plan("volume=data run_id=new"), ">data@n0 ");
-    ck_assert(!run->misfit);
-}
-
-TEST(a_second_restore_takes_a_renamed_copy_for_the_same_data)
-{
-    begin_after_restore("", 2);
-    add_snapshot(VOLUME("data") "identity=twin#real");
-    add_snapshot(VOLUME("data") "identity=real run_id=old taken_at=1");
-    ck_assert_str_eq(plan("volume=data"), ">data@n0 ");
     ck_assert(!run->misfit);
 }
 
