@@ -552,37 +552,21 @@ TEST_LOOP(an_id_does_not_remove_the_last_backup_of_a_lost_volume, 0, 2)
         contains(f.e.message, "'ctl volume rm data@n0'");
 }
 
-/* Only the last copy came back before the upload began, and under a clock that was behind. */
-TEST_LOOP(a_removal_waits_for_the_backup_of_a_copy_that_came_back, 0, 3)
+/* The record's backup is dated 5. Only the last copy came back before it; a wrong clock makes it
+ * seem so for the one before. */
+TEST_LOOP(a_removal_waits_for_the_backup_of_a_copy_that_came_back, 0, 4)
 {
-    static const char *const cases[] = { "operation.forced=true",
-                                         "last_move.forced=true last_move.ended_at=9",
-                                         "last_move.forced=true last_move.ended_at=4" };
+    static const char *const cases[] = {
+        "operation.forced=true",
+        "last_move.forced=true last_move.started_at=6 last_move.ended_at=7 backed_up_at=8",
+        "last_move.forced=true last_move.started_at=3 last_move.ended_at=4 backed_up_at=3",
+        "last_move.forced=true last_move.started_at=3 last_move.ended_at=4 backed_up_at=5"
+    };
 
     begin_after_junk(cases[_i]);
-    ck_assert_int_eq(check_removal("data"), -ERR_PRECONDITION);
-    ck_assert_int_eq(check_removal("db"), -ERR_PRECONDITION);
+    ck_assert_int_eq(check_removal("data"), _i < 3 ? -ERR_PRECONDITION : 0);
+    ck_assert_int_eq(check_removal("db"), _i < 3 ? -ERR_PRECONDITION : 0);
     ck_assert_int_eq(check_removal("other"), 0);
-    const struct core_env env = { .store = f.s };
-    struct backup_pass p = { .env = &env, .arena = &f.arena, .tx = f.tx };
-
-    p.run = MESSAGE_NEW(&f.arena, backup_run);
-    spec_set_all(&p.run->base, &f.arena,
-                 "started_at=8 steps[0].state=DONE steps[0].started_at=8 " RESTORED
-                 "item.path=/skep/volumes/data");
-    p.run->steps[0]->volume_id = volume_first_named(f.s, "data")->id;
-    backup_records_load(&p);
-    backup_records_complete(&p);
-    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
-    ck_assert_int_eq(check_removal("data"), _i < 2 ? -ERR_PRECONDITION : 0);
-}
-
-/* 0.6.0 has stored such volumes. */
-TEST(a_removal_needs_no_second_backup_of_a_copy_that_came_back)
-{
-    begin_after_junk(
-        "last_move.forced=true last_move.started_at=3 last_move.ended_at=4 backed_up_at=5");
-    ck_assert_int_eq(check_removal("data"), 0);
 }
 
 /* The volume was made again since the restore, and the last backup is dated after that. */
