@@ -32,7 +32,7 @@ services:
     command: [sh, -c, '$job']
     stop_grace_period: 1s
     volumes: ['sent:/data']
-    deploy: {restart_policy: {condition: none}}
+    deploy: {mode: replicated-job}
     x-skep: {schedule: '@yearly'}
 volumes: {sent: }
 YAML
