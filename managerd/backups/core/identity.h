@@ -28,7 +28,7 @@ Skep__BackupSnapshot *backup_former_of(struct arena *a, const Skep__BackupSnapsh
 char *backup_new_identity(struct arena *a, const char *run_id, const char *path);
 /* Tells whether s is the snapshot that has given its data an identity. */
 bool backup_begins_identity(struct arena *a, const Skep__BackupSnapshot *s);
-/* Tells whether two identities are of the same data, or of copies that a rename has parted. */
+/* Tells whether two identities are of the same data, or of copies that a restore has parted. */
 bool backup_same_origin(const char *a, const char *b);
 
 /* Returns the manifest of a COMPLETE job, with the identities of its snapshots. For each of these,

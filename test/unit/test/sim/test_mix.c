@@ -521,6 +521,11 @@ TEST(a_restore_brings_parted_volumes_together)
     ck_assert_str_eq(mix_run_months(UINT64_C(10091240000001097), NULL).broken, "");
 }
 
+TEST(the_restore_of_an_almost_empty_state_keeps_the_last_full_backup)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10026272446508815), NULL).broken, "");
+}
+
 TEST(a_recovery_outlasts_the_run_of_a_later_restore)
 {
     ck_assert_str_eq(mix_run_months(UINT64_C(10088130000034056), NULL).broken, "");

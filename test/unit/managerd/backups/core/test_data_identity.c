@@ -98,6 +98,22 @@ TEST(a_restore_continues_the_identity)
     ck_assert_str_eq(back_up(shelf_item("db", "copy", BIG)), first);
 }
 
+TEST(the_restore_of_almost_nothing_parts_it_from_the_later_data)
+{
+    const char *first = back_up(shelf_item("db", "m1", 1));
+    Skep__BackupSnapshot *restored = shelf_catalog()->snapshots[0];
+    Skep__BackupSnapshot *s = shelf_item("db", "copy", BIG);
+
+    ck_assert_str_eq(back_up(shelf_item("db", "m1", BIG)), first);
+    s->restore_id = restored->restore_id = restored->source = s->source;
+    shelf_upload(SHELF_ITEMS(s));
+    LIST_ADD(&shelf.arena, shelf.job->n_snapshots, shelf.job->snapshots, restored);
+    shelf_complete();
+    ck_assert_str_ne(shelf.manifest->snapshots[0]->identity, first);
+    ck_assert(backup_same_origin(shelf.manifest->snapshots[0]->identity, first));
+    ck_assert_str_eq(former(), "");
+}
+
 /* Another host has kept the original. The task may have had an empty volume in between. */
 TEST_LOOP(an_original_that_returns_after_its_restored_copy_is_other_data, 0, 2)
 {
