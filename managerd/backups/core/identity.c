@@ -254,16 +254,31 @@ static bool may_be_former(const struct identifier *d, const Skep__BackupSnapshot
     return false;
 }
 
-/* The backups of restored data must not push out the last one of the original if the restored state
- * has almost nothing of that, or if it got another name and was then left behind. */
-static bool is_lesser_twin(const struct identifier *d, const Skep__BackupSnapshot *base,
-                           const Skep__BackupSnapshot *s)
+/* A volume that was restored under another name and then left behind may have an older state. Its
+ * backups must not push out the last one of the original. */
+static bool is_idle_twin(const struct identifier *d, const Skep__BackupSnapshot *base,
+                         const Skep__BackupSnapshot *s)
 {
     const Skep__BackupSnapshot *last = newest(d, base, SAME_IDENTITY);
 
-    return last != NULL && (backup_has_shrunk(last, base->size_bytes, base->files) ||
-                            (s->item->type == ITEM(VOLUME) && s->item->target[0] == '\0' &&
-                             !same(last->item->name, s->item->name)));
+    return s->item->type == ITEM(VOLUME) && s->item->target[0] == '\0' && last != NULL &&
+           !same(last->item->name, s->item->name);
+}
+
+/* Tells whether base is an earlier snapshot with almost nothing of the last one of its data. A
+ * stack's copy has another identity than its snapshot, and one of 0.4.0 may lack its size. */
+static bool is_almost_empty_state(const struct identifier *d, const Skep__BackupSnapshot *base)
+{
+    for (size_t i = 0; i < d->c->snapshot_count; i++) {
+        const Skep__BackupSnapshot *own = d->c->snapshots[i];
+
+        if (same(own->id, base->id) && is_like(own, base, SAME_IDENTITY) && own->sequence != 0) {
+            const Skep__BackupSnapshot *last = newest(d, own, SAME_IDENTITY);
+
+            return last != NULL && backup_has_shrunk(last, own->size_bytes, own->files);
+        }
+    }
+    return false;
 }
 
 /* Tells whether `compose up` has replaced the data on purpose. A file that it sends to a database
@@ -294,8 +309,10 @@ static const Skep__BackupSnapshot *identify(struct arena *a, const struct identi
 
     if (!continues || may_be_former(d, base))
         s->identity = backup_new_identity(a, d->job->manifest->run_id, s->item->path);
-    else if (is_lesser_twin(d, base, s))
+    else if (is_idle_twin(d, base, s))
         s->identity = twin_identity(a, d->job->manifest->run_id, s->item->path, base->identity);
+    else if (is_almost_empty_state(d, base)) /* one twin, however often this state is restored */
+        s->identity = twin_identity(a, base->run_id, s->item->path, base->identity);
     else
         s->identity = base->identity;
     if (before == NULL || before->size_bytes == 0 || sent ||

@@ -98,20 +98,42 @@ TEST(a_restore_continues_the_identity)
     ck_assert_str_eq(back_up(shelf_item("db", "copy", BIG)), first);
 }
 
-TEST(the_restore_of_almost_nothing_parts_it_from_the_later_data)
+/* Returns the identity that a restored snapshot has in the next backup, when it has grown. */
+static const char *restore_and_fill(Skep__BackupSnapshot restored, const char *copy)
+{
+    Skep__BackupSnapshot *s = shelf_item("db", copy, BIG);
+
+    s->restore_id = restored.restore_id = restored.source = s->source;
+    shelf_upload(SHELF_ITEMS(s));
+    LIST_ADD(&shelf.arena, shelf.job->n_snapshots, shelf.job->snapshots,
+             arena_dup(&shelf.arena, &restored, sizeof(restored)));
+    shelf_complete();
+    ck_assert_str_eq(former(), "");
+    return shelf.manifest->snapshots[0]->identity;
+}
+
+TEST(the_restore_of_almost_nothing_parts_it_from_the_later_data_once)
 {
     const char *first = back_up(shelf_item("db", "m1", 1));
-    Skep__BackupSnapshot *restored = shelf_catalog()->snapshots[0];
-    Skep__BackupSnapshot *s = shelf_item("db", "copy", BIG);
+    const Skep__BackupSnapshot small = *shelf_catalog()->snapshots[0];
 
     ck_assert_str_eq(back_up(shelf_item("db", "m1", BIG)), first);
-    s->restore_id = restored->restore_id = restored->source = s->source;
-    shelf_upload(SHELF_ITEMS(s));
-    LIST_ADD(&shelf.arena, shelf.job->n_snapshots, shelf.job->snapshots, restored);
-    shelf_complete();
-    ck_assert_str_ne(shelf.manifest->snapshots[0]->identity, first);
-    ck_assert(backup_same_origin(shelf.manifest->snapshots[0]->identity, first));
-    ck_assert_str_eq(former(), "");
+    const char *twin = restore_and_fill(small, "copy");
+
+    ck_assert_str_ne(twin, first);
+    ck_assert(backup_same_origin(twin, first));
+    ck_assert_str_eq(back_up(shelf_item("db", "copy", BIG)), twin);
+    ck_assert_str_eq(restore_and_fill(small, "next"), twin);
+}
+
+TEST(a_stacks_copy_keeps_its_identity_although_it_has_outgrown_the_original)
+{
+    (void)back_up(shelf_item("original", "m1", 1));
+    Skep__BackupSnapshot small = *shelf_catalog()->snapshots[0];
+
+    small.identity = (char *)"staging";
+    ck_assert_str_eq(restore_and_fill(small, "copy"), "staging");
+    ck_assert_str_eq(restore_and_fill(small, "next"), "staging");
 }
 
 /* Another host has kept the original. The task may have had an empty volume in between. */
