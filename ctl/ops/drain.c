@@ -69,7 +69,7 @@ static const char *task_text(const struct survey *s, const Skep__Task *t, const 
     if (is_global(service))
         return "stops last";
     if (t->desired_state == STATE(COMPLETE) && s->status.node->drain_deadline != 0)
-        return "may finish until the deadline";
+        return "may finish until the deadline, unless the move of a volume stops it";
     return "waiting for its turn";
 }
 

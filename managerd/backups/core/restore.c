@@ -427,10 +427,10 @@ static void record(struct pass *p, Skep__BackupStep *activation)
     const Skep__VolumeCopy *former = restore_record_volume(p->env, p->arena, activation, p->tx);
 
     if (former != NULL && former->in_engine)
-        add_note(p, arena_printf(p->arena,
-                                 "When node %s is back, it keeps its data of volume %s as the "
-                                 "superseded copy %.12s.",
-                                 former->host->hostname, item->name, former->id));
+        add_note(p,
+                 arena_printf(p->arena,
+                              "Node %s keeps its data of volume %s as the superseded copy %.12s.",
+                              former->host->hostname, item->name, former->id));
     else if (former != NULL && p->run->stack[0] != '\0')
         add_note(p, arena_printf(p->arena,
                                  "'ctl volume failover %s --from %.12s' brings back the data that "

@@ -132,7 +132,7 @@ ctl node update --availability active w1 >/dev/null
 check "move the volumes back" ctl volume move data w1
 lab kill w1
 eventually 90 "w1 is down" node_is w1 Down
-says "restore" 'When node w1 is back' ctl backup restore --volume data
+says "restore" 'Node w1 keeps its data' ctl backup restore --volume data
 eventually 60 "the service runs on the backup" reads 'saved saved'
 lab start w1
 eventually 90 "w1 sets its data aside" no_output lab docker w1 volume ls -q
