@@ -334,7 +334,7 @@ class Life(Steps):
             self.take_out(host)
         (self.folder / 'backups').mkdir()
         self.must('cluster', 'update', '--floating-address', FLOATING)
-        # A manager keeps its log in memory until a snapshot, and no life reaches the default of 10 000 entries.
+        # A manager keeps its log in memory until a snapshot, so the default of 10 000 entries could look like growth.
         self.must('swarm', 'update', '--snapshot-interval', '500')
         self.must('backup', 'configure', '--repository', self.folder / 'backups', '--schedule', 'off')
         if (result := self.deploy(self.main, '--build')).status != 0:
