@@ -8,6 +8,7 @@ volumes=/var/lib/docker/volumes files=/var/lib/docker/volumes/${2:-}/_data/fille
 
 # The engine keeps its own files in that folder open, so only the volumes move.
 copy_volumes() { find "$1" -mindepth 1 -maxdepth 1 -type d -exec cp -a -t "$2" {} +; }
+free_megabytes() { df -m --output=avail $volumes | tail -n 1; }
 
 case $1 in
 begin)
@@ -27,7 +28,7 @@ end)
     ;;
 burst) # A restore stays, and a build nearly fills the disk for two hours.
     head -c 100M /dev/zero >"$files.restore"
-    head -c 330M /dev/zero >"$files.build"
+    head -c "$(($(free_megabytes) - 70))M" /dev/zero >"$files.build" # A database takes more room while it runs.
     sleep 2
     rm "$files.build"
     ;;
@@ -38,6 +39,6 @@ grow) # The disk would be full in about a week.
         </dev/null >/dev/null 2>&1 &
     ;;
 delete) rm "$files".* ;;
-free) df -m --output=avail $volumes | tail -n 1 ;;
+free) free_megabytes ;;
 users) docker volume ls -q | sed 's/^/--filter=volume=/' | xargs -r docker ps -q ;;
 esac
