@@ -89,6 +89,14 @@ static bool matters(const struct sandbox *b, const char *service_id)
 
 /* ---- transactions ---- */
 
+/* The reason for which a task waits is no progress, because periodic work can change it for ever.
+ */
+static bool has_progressed(const Skep__Task *before, const Skep__Task *t)
+{
+    return before == NULL || before->status->state != t->status->state ||
+           before->desired_state != t->desired_state;
+}
+
 static void on_event(void *ctx, const struct store_event *ev)
 {
     struct sandbox *b = ctx;
@@ -109,7 +117,8 @@ static void on_event(void *ctx, const struct store_event *ev)
 
     b->new_task_count += ev->action == STORE_CREATE;
     ideal_agents_notice(b->agents, t);
-    if (b->quiet_ms < b->now_ms + QUIET_MS && matters(b, t->service_id))
+    if (b->quiet_ms < b->now_ms + QUIET_MS && has_progressed((const Skep__Task *)ev->before, t) &&
+        matters(b, t->service_id))
         b->quiet_ms = b->now_ms + QUIET_MS;
 }
 

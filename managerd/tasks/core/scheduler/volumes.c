@@ -256,7 +256,7 @@ static void follow(struct planner *p, struct want *w)
 
     if (!is_fresh(w->use) || volume_is_awaited(p->r->s->store, v) || is_leaving(p, v, n) ||
         expects_back(p, w, n)) {
-        if (apart && v->operation == NULL)
+        if (apart && volume_moving(v) == NULL)
             wait_for(p, volume_words_apart(p->a, v, p->anchor));
         else
             wait_for_volume(p, v);

@@ -536,10 +536,13 @@ TEST_LOOP(services_pinned_apart_have_a_volume_each, 0, 2)
     ck_assert_str_eq(node_of("b-1"), _i == 0 ? "n2" : "");
 }
 
-TEST(volumes_on_two_nodes_are_named)
+/* The refresh of a standby copy changes nothing for the task. */
+TEST_LOOP(volumes_on_two_nodes_are_named, 0, 2)
 {
     start("a", "one", "");
     start("b", "two", "");
+    if (_i == 1)
+        edit(KIND(VOLUME), volume("two", "n2")->id, "operation.type=REFRESH");
     start("both", "one two", "");
     ck_assert_has(error_of("both-1"), "volume two is on n2, but volume one is on n1");
 }
