@@ -4,7 +4,9 @@
 
 #include "common/model/node.h"
 #include "common/model/service.h"
+#include "managerd/model/mirrors.h"
 #include "managerd/model/placement.h"
+#include "managerd/model/volume_use.h"
 
 /* Services that are followed in search of a cycle. In a longer cycle the tasks wait. */
 enum { CYCLE_SERVICES_MAX = 64 };
@@ -20,7 +22,8 @@ struct finding {
     uint32_t weight;     /* of the soft rules that do not name the group's own service */
     /* Of those that do name it, the weights that other services' tasks on the node decide: */
     uint32_t attracted, repelled;
-    bool marked; /* it has a task that the rule at hand names */
+    bool marked;        /* it has a task that the rule at hand names */
+    bool blocks_mirror; /* as affinities_block_mirror() says */
 };
 
 struct affinities {
@@ -189,6 +192,28 @@ static void refuse(const struct scheduler *s, bool marked, const char *reason)
     }
 }
 
+/* The tasks of a service with a mirrored volume can run only on that mirror's two hosts. */
+static void note_mirrors(const struct scheduler *s, const Skep__Service *other)
+{
+    if (store_count(s->store, SKEP__KIND__KIND_MIRROR) == 0)
+        return;
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct volume_uses uses = volume_uses_of_slot(&a, s->store, other, 1);
+
+    for (const struct volume_use *use = uses.items; use < uses.items + uses.count; use++) {
+        const Skep__Volume *v = mirrors_volume_named(s->store, use->name);
+        const Skep__Mirror *m =
+            v != NULL ? mirrors_get(s->store, v->mirror_id) : mirrors_named(s->store, use->mirror);
+
+        for (size_t i = 0; m != NULL && i < m->n_sides; i++) {
+            const struct snode *n = nodeset_find(&s->nodes, m->sides[i]->node_id);
+
+            if (n != NULL)
+                s->affinities->nodes[n->index].blocks_mirror = true;
+        }
+    }
+}
+
 /* ---- cycles ---- */
 
 /* The group's service, and the services that it waits for directly or through others. */
@@ -286,6 +311,10 @@ static void apply_hard(const struct scheduler *s, const struct group *g, const s
             a->unmet = arena_printf(&a->texts, "a task %s %s",
                                     rule->by_image ? "with the image" : "of service", rule->value);
         refuse(s, rule->apart, describe(a, rule, member > 0 ? spec->annotations->name : NULL));
+        for (const Skep__Service *v = NULL; rule->apart && (v = next_named(s->store, rule, v));) {
+            if (strcmp(v->id, g->service->id) != 0)
+                note_mirrors(s, v);
+        }
     }
 }
 
@@ -388,6 +417,7 @@ static void apply_repellers(const struct scheduler *s, const struct group *g)
         clear_marks(s);
         (void)mark_service(s, groups_find_service(s, owner->id));
         refuse(s, true, describe(a, &r->rule, owner->spec->annotations->name));
+        note_mirrors(s, owner);
     }
 }
 
@@ -425,6 +455,11 @@ bool affinities_refuse(const struct group *g, const struct snode *n)
     const struct affinities *a = table_of(g);
 
     return a->apply && a->nodes[n->index].refusal != NULL;
+}
+
+bool affinities_block_mirror(const struct group *g, const struct snode *n)
+{
+    return affinities_apply(g) && table_of(g)->nodes[n->index].blocks_mirror;
 }
 
 char *affinities_reason(const struct group *g, const struct snode *n)

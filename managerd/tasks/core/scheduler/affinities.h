@@ -18,6 +18,8 @@ void affinities_forget(struct scheduler *s);
 /* Tells whether any affinity concerns g. */
 bool affinities_apply(const struct group *g);
 bool affinities_refuse(const struct group *g, const struct snode *n);
+/* Tells whether a task of g on n would keep another service from running on its mirror's host. */
+bool affinities_block_mirror(const struct group *g, const struct snode *n);
 /* Returns the malloc'ed rule by which n is refused. */
 char *affinities_reason(const struct group *g, const struct snode *n);
 /* Returns the total weight of g's soft affinities that n meets. */

@@ -70,6 +70,8 @@ uint32_t rank_trouble(const struct group *g, const struct snode *n, int64_t now_
         return (1 << RANK_TROUBLE_BITS) - 1;
     if (n->index < 64 && (g->strangers >> n->index & 1) != 0)
         failures = MAX(failures, 1U);
-    return degraded << FAILURE_BITS |
-           (failures > 0 ? failures + 1 : n->awaited != NULL && takeover_needs_room(g, n));
+    const bool is_in_the_way = (n->awaited != NULL && takeover_needs_room(g, n)) ||
+                               (group_may_have_affinities(g) && affinities_block_mirror(g, n));
+
+    return degraded << FAILURE_BITS | (failures > 0 ? failures + 1 : is_in_the_way);
 }

@@ -139,6 +139,27 @@ static int running_on(const char *name, const char *node)
     return count;
 }
 
+#define AVOIDS(name) " task.placement.affinities[0]=service!=" name
+
+/* The rule binds both services, whichever has it. */
+TEST_LOOP(an_anti_affinity_takes_the_second_host_last, 0, 2)
+{
+    create("db", _i == 0 ? DB : DB AVOIDS("web"));
+    create("web", _i == 0 ? "replicated.replicas=4" AVOIDS("db") : "replicated.replicas=4");
+    ck_assert_int_eq(running_on("web", "n0") + running_on("web", "n1"), 0);
+    expect_safe("n0", "n1");
+    create("pinned", ON("n1") AVOIDS("db"));
+    ck_assert_int_eq(running_on("pinned", "n1"), 1);
+}
+
+TEST(an_anti_affinity_to_a_service_without_data_ignores_the_mirror)
+{
+    create("db", DB);
+    create("cache", "mirror.name=db mirror.size_bytes=1GiB" ON("n0"));
+    create("web", "replicated.replicas=4" AVOIDS("cache"));
+    ck_assert_int_gt(running_on("web", "n1"), 0);
+}
+
 TEST_LOOP(the_room_is_taken_last, 0, 2)
 {
     create("db", DB RESERVES(6));
