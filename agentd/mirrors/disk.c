@@ -254,6 +254,7 @@ static struct side_facts facts_of(struct disk *d, const char *proc, uint64_t now
         .failed = d->failed,
         .stored_failed = d->record.failed,
         .has_files = d->found.has_files,
+        .detached_disk = d->found.detached_disk,
         .has_loops = d->found.data_loop >= 0 || d->found.meta_loop >= 0,
         .file_system_busy = file_system_is_busy(d),
         .attachment = d->found.attachment,

@@ -2,6 +2,7 @@
  * metadata has a file of its own, so that it never moves, and a power cut cannot harm a growth. */
 #include "agentd/mirrors/internal.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -32,7 +33,11 @@ enum {
     UUID_JUST_CREATED = 4,
     FLAGS_INCONSISTENT = 0x80,
     FLAGS_UP_TO_DATE = 0x91,
+    FLAGS_WHOLE = 0x11, /* consistent, and not outdated */
+    FLAGS_OFFSET = 56,  /* in the format v08; the magic number follows */
 };
+#define MAGIC_CLEAN UINT32_C(0x8374026b)
+#define MAGIC_UNCLEAN UINT32_C(0x8374026c) /* after a crash */
 
 static const char *path_of(struct work *w, const char *name)
 {
@@ -53,6 +58,20 @@ static bool is_backed_by(const char *line, const char *folder, const char *name)
 
     return strncmp(line, path, size) == 0 &&
            (strcmp(line + size, "\n") == 0 || strcmp(line + size, " (deleted)\n") == 0);
+}
+
+/* Returns the state that the disk would have if it were attached. */
+static enum drbd_disk read_state(const char *meta)
+{
+    CLEANUP_CLOSE int fd = open(meta, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    struct {
+        uint32_t flags, magic;
+    } head;
+
+    if (fd < 0 || pread(fd, &head, sizeof(head), FLAGS_OFFSET) != sizeof(head) ||
+        (be32toh(head.magic) != MAGIC_CLEAN && be32toh(head.magic) != MAGIC_UNCLEAN))
+        return DRBD_UNKNOWN;
+    return (be32toh(head.flags) & FLAGS_WHOLE) == FLAGS_WHOLE ? DRBD_CONSISTENT : DRBD_PARTIAL;
 }
 
 struct found files_find(const char *folder, const char *link_file)
@@ -78,6 +97,9 @@ struct found files_find(const char *folder, const char *link_file)
         f.file_bytes = f.data_loop < 0
                            ? (uint64_t)st.st_size
                            : sysfs_number("/sys/block/loop%d/size", f.data_loop) * SECTOR_BYTES;
+    /* The actions on an attached disk must not wait for it, because it may hang. */
+    if (f.has_files && f.meta_loop < 0)
+        f.detached_disk = read_state(meta);
     f.host_device = counters_host_device(folder);
     f.attachment = counters_attachment(f.data_loop);
     f.link_digest = drbd_link_digest(link_file);

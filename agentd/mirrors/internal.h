@@ -32,6 +32,7 @@ enum {
 /* What a job has seen of a disk. Only the actions of the device's lane change it. */
 struct found {
     bool has_files;
+    enum drbd_disk detached_disk; /* as in side_facts */
     uint64_t file_bytes;
     int data_loop, meta_loop; /* -1: none */
     uint64_t link_digest;

@@ -81,6 +81,9 @@ static struct side_facts facts_of(const struct drbd *d, struct disk *k)
                             .mounted = k->dev.mounted,
                             .file_system_busy = k->agent.stamping,
                             .drbd = kernel_state(k),
+                            .detached_disk = host_of(d, k)->older ? DRBD_UNKNOWN
+                                             : k->image.whole     ? DRBD_CONSISTENT
+                                                                  : DRBD_PARTIAL,
                             .link_digest = k->dev.link_digest,
                             .suspended_ms = d->w->now_ms - k->dev.suspended_at_ms,
                             .waiting_ms = d->w->now_ms - k->dev.waiting_at_ms,

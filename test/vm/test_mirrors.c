@@ -180,6 +180,29 @@ static void shut_down_both(void)
     pass("both hosts shut down without a leader, and find each other again");
 }
 
+/* A new agent has never seen the disk attached. */
+static void replace_whole_disk(void)
+{
+    Skep__MirrorAssignment as, *list[] = { &as };
+
+    stop_agent(b);
+    set_state(b, MIRROR_STATE(STALE));
+    as = assignment_of(b);
+    as.peer = NULL;
+    for (int i = 0; i < 2; i++) {
+        start_agent(b);
+        mirrors_assign(b->mirrors, list, 1);
+        UNTIL(status(b)->stored != NULL && minor_on(b) < MINOR_FIRST &&
+              has_disk(b, SKEP__MIRROR_STATUS__DISK__WHOLE));
+        stop_agent(b);
+    }
+    start_agent(b);
+    key[0]++;
+    commit();
+    join(b);
+    pass("a former side says that its disk is whole, and can return");
+}
+
 static void remove_disk(struct host *h)
 {
     Skep__MirrorAssignment as = assignment_of(h), *list[] = { &as };
@@ -290,6 +313,7 @@ int main(void)
     grow();
     repair();
     shut_down_both();
+    replace_whole_disk();
     replace_failed_disk();
     use_tunnel();
     remove_last_disk();

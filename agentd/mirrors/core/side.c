@@ -357,10 +357,15 @@ static Skep__MirrorStatus__Disk disk_of(const struct side_facts *f)
 {
     if (!f->has_files || side_has_failed(f))
         return SKEP__MIRROR_STATUS__DISK__ABSENT;
-    if (is_whole(f))
+    /* A former side is never attached, and a catch-up may have begun or ended unreported. */
+    const enum drbd_disk disk = !f->drbd.exists && f->stored != NULL && is_former(f->stored)
+                                    ? f->detached_disk
+                                    : f->drbd.disk;
+
+    if (disk >= DRBD_CONSISTENT)
         return SKEP__MIRROR_STATUS__DISK__WHOLE;
-    return f->drbd.disk == DRBD_PARTIAL ? SKEP__MIRROR_STATUS__DISK__PARTIAL
-                                        : SKEP__MIRROR_STATUS__DISK__UNKNOWN;
+    return disk == DRBD_PARTIAL ? SKEP__MIRROR_STATUS__DISK__PARTIAL
+                                : SKEP__MIRROR_STATUS__DISK__UNKNOWN;
 }
 
 static bool waits_for_leader(const struct side_facts *f)

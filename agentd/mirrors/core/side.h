@@ -62,9 +62,10 @@ struct side_facts {
     uint64_t file_bytes, device_bytes;
     uint64_t grown_bytes; /* device_bytes at the last SIDE_GROW_FILE_SYSTEM */
     struct drbd_state drbd;
-    uint64_t link_digest; /* side_link_digest() at the last SIDE_CONNECT */
-    uint64_t unlinked_ms; /* since the device was last connected, or was attached */
-    uint64_t waiting_ms;  /* since the link became DRBD_WAITING */
+    enum drbd_disk detached_disk; /* what DRBD's metadata says, while the disk is not attached */
+    uint64_t link_digest;         /* side_link_digest() at the last SIDE_CONNECT */
+    uint64_t unlinked_ms;         /* since the device was last connected, or was attached */
+    uint64_t waiting_ms;          /* since the link became DRBD_WAITING */
     uint64_t suspended_ms;
     uint64_t verifying_ms;
     struct side_proof proof;

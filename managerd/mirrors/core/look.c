@@ -142,7 +142,7 @@ void look_take_reports(struct look *l)
         follow_host(l, side);
         const Skep__MirrorStatus *status = look_status(l, side);
 
-        /* A disk that is not attached says nothing, unless it is gone. */
+        /* An agent before 0.7.0 says nothing of a disk that is not attached, unless it is gone. */
         if (status == NULL || status->disk == MIRROR_DISK(UNKNOWN))
             continue;
         side->whole = status->disk == MIRROR_DISK(WHOLE);

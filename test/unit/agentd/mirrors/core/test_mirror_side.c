@@ -170,6 +170,21 @@ TEST(a_former_side_without_files_stores_nothing)
     ck_assert_int_eq(side_next_for_device(&f), SIDE_STORE);
 }
 
+TEST(only_a_former_side_reports_what_its_metadata_says)
+{
+    f = (struct side_facts){ .stored = &stored, .given = &given, .has_files = true };
+    f.detached_disk = DRBD_CONSISTENT;
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__UNKNOWN);
+    own.state = S;
+    stored.active = false;
+    stored.peer = NULL;
+    confirm();
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__WHOLE);
+    f.detached_disk = DRBD_PARTIAL;
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__PARTIAL);
+    ck_assert_int_eq(side_next_for_device(&f), SIDE_NONE);
+}
+
 TEST(only_the_only_current_disk_gets_another_try)
 {
     f.drbd = (struct drbd_state){ .exists = false };
