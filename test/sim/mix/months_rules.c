@@ -1,6 +1,7 @@
 /* Checks K8 to K14 (test/sim/README.md). The rules know what each snapshot truly holds, when it was
  * truly made, and by which cluster. They read no identity, sequence number or claim. */
 #include "managerd/model/backup_settings.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "test/sim/mix/months.h"
 
@@ -224,13 +225,29 @@ static void check_datum(struct site *s, enum datum_index d)
 
 /* ---- what is removed ---- */
 
+/* A disk that is mounted again can bring a volume of x's name whose backups have other data. */
+static bool has_volume(const struct site *s, const struct sim_snapshot *x)
+{
+    const struct store *store = s->world.store;
+
+    for (const Skep__Volume *v = volume_first_named(store, name_of(x)); v != NULL;
+         v = volume_next_named(store, v)) {
+        const struct sim_snapshot *own = s->m->repository.newest;
+
+        while (own != NULL && strcmp(own->content.identity.s, volume_mark_of(v).identity) != 0)
+            own = own->older;
+        if (own == NULL || own->content.identity.s[0] == '\0' || origin_of(own) == origin_of(x))
+            return true;
+    }
+    return false;
+}
+
 /* For `rm`, "the data of a removed volume, the dump of a removed service, and a folder that no
  * service uses are former data too" (docs/reference/backups.md). */
 static bool is_present(const struct site *s, const struct sim_snapshot *x, enum datum_index d)
 {
     return x == s->watches[d].known &&
-           (site_has(s, d) || (months_data[d].kind == IN_VOLUME &&
-                               volume_first_named(s->world.store, name_of(x)) != NULL));
+           (site_has(s, d) || (months_data[d].kind == IN_VOLUME && has_volume(s, x)));
 }
 
 static void check_removal(struct site *s, const struct sim_snapshot *x, int asked)

@@ -654,6 +654,26 @@ TEST(status_says_how_to_end_a_deleted_mirror_whose_disk_is_not_attached)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10008101302620033), NULL).broken, "");
 }
 
+TEST(the_backups_of_a_removed_volume_go_beside_another_volume_of_its_name)
+{
+    ck_assert_str_eq(mix_run_months(UINT64_C(10062159618449577), NULL).broken, "");
+}
+
+TEST(what_if_ends_while_a_standby_copy_of_a_waiting_task_is_refreshed)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10046746592326184), NULL).broken, "");
+}
+
+TEST(an_anti_affinity_does_not_take_a_mirrors_hosts)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10022361338674352), NULL).broken, "");
+}
+
+TEST(a_replaced_copy_is_used_that_had_caught_up_unreported)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10000194382793773), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
