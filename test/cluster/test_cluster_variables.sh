@@ -35,6 +35,9 @@ ansible_ssh_common_args: -o ProxyCommand="/usr/sbin/sshd -i -f $work/sshd.conf" 
 END
 refuses "with its variables, the host answers" '127.0.0.1: Skep is not installed' client --context old cluster upgrade
 
+refuses "without Ansible, patching ends before it asks any host" 'needs Ansible' \
+    env PATH="$work/bin" XDG_CONFIG_HOME="$work" "$programs/ctl" --context old cluster patch
+
 printf '#!/bin/sh\nexit 1\n' | install /dev/stdin "$work/bin/ansible-playbook"
 # after_removal ARGUMENT...: the host has a node's keys, and the playbook fails.
 after_removal() {

@@ -10,6 +10,7 @@
 #include "ctl/client/contexts.h"
 #include "ctl/cmd/cluster/lookup.h"
 #include "ctl/cmd/cluster/patch_rules.h"
+#include "ctl/cmd/cluster/playbook.h"
 #include "ctl/cmd/service/service.h"
 #include "ctl/ops/cluster.h"
 #include "ctl/ops/problems.h"
@@ -486,8 +487,10 @@ static int cluster_patch(struct ctl *c)
     if (strcmp(p.lookup.context, CONTEXTS_DEFAULT) == 0)
         return ctl_fail(c, "this command needs a context from 'ctl cluster create' or 'ctl context "
                            "create'; without one, see \"Patch the hosts\" in the manual");
-    int rc = lookup_open(&p.lookup, &e);
+    int rc = playbook_check(c, &e); /* a turn that cannot be completed would stay open */
 
+    if (rc == 0)
+        rc = lookup_open(&p.lookup, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
     return lookup_find_nodes(&p.lookup, &e) < 0 ? lookup_fail(&p.lookup, &e) : patch_all(&p);

@@ -10,7 +10,7 @@
 
 #define CONTROL_FOLDER "ANSIBLE_SSH_CONTROL_PATH_DIR"
 
-enum { EXIT_NO_PROGRAM = 127, ANSIBLE_MINOR_MIN = 14 };
+enum { ANSIBLE_MINOR_MIN = 14 };
 
 static int show(FILE *stream, const char *data, size_t size)
 {
@@ -70,16 +70,37 @@ static int check_version(struct arena *a, struct err *e)
                    ANSIBLE_MINOR_MIN, (int)strspn(number, "0123456789."), number);
 }
 
-int playbook_run(struct ctl *c, const struct playbook *p, struct err *e)
+static char *find_folder(void)
 {
-    CLEANUP_FREE char *folder = spawn_find("../share/skep/ansible", NULL);
+    char *folder = spawn_find("../share/skep/ansible", NULL);
 
-    if (folder == NULL) /* ctl may run from the build tree */
-        folder = spawn_find("../../deploy/ansible", NULL);
+    /* ctl may run from the build tree. */
+    return folder != NULL ? folder : spawn_find("../../deploy/ansible", NULL);
+}
+
+int playbook_check(struct ctl *c, struct err *e)
+{
+    const char *const argv[] = { "/bin/sh", "-c", "command -v ansible-playbook >/dev/null", NULL };
+    CLEANUP_FREE char *folder = find_folder();
+
     if (folder == NULL)
         return err_set(e, ERR_NOT_FOUND,
                        "the playbook in share/skep/ansible is missing; reinstall Skep, and link to "
                        "ctl instead of copying it");
+    int status = run(c, argv, e);
+
+    return status <= 0 ? status
+                       : err_set(e, ERR_NOT_FOUND, "this command needs Ansible; %s",
+                                 workstation_advice(TOOL_ANSIBLE));
+}
+
+int playbook_run(struct ctl *c, const struct playbook *p, struct err *e)
+{
+    int rc = playbook_check(c, e);
+
+    if (rc < 0)
+        return rc;
+    CLEANUP_FREE char *folder = find_folder();
     const char *transfer = getenv("ANSIBLE_SSH_TRANSFER_METHOD");
     const char *const argv[] = {
         "env",
@@ -104,9 +125,6 @@ int playbook_run(struct ctl *c, const struct playbook *p, struct err *e)
     askpass_start(c);
     int status = run(c, argv, e);
 
-    if (status == EXIT_NO_PROGRAM)
-        return err_set(e, ERR_NOT_FOUND, "this command needs Ansible; %s",
-                       workstation_advice(TOOL_ANSIBLE));
     if (status > 0 && check_version(&c->arena, e) < 0)
         return -ERR_PRECONDITION;
     if (status <= 0)

@@ -11,6 +11,8 @@ struct playbook {
     const char *variables; /* a JSON object */
 };
 
+/* Fails if this machine lacks Ansible or the playbooks. */
+int playbook_check(struct ctl *c, struct err *e) MUST_CHECK;
 /* Returns 0 if the playbook has succeeded, or -ERR_*. */
 int playbook_run(struct ctl *c, const struct playbook *p, struct err *e) MUST_CHECK;
 
