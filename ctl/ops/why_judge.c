@@ -515,6 +515,14 @@ static const char *stopped_text(struct arena *a, const struct why_facts *f, cons
         return NULL;
     if (f->service->run_state == SKEP__RUN_STATE__RUN_ACTIVE)
         return "it is scaled to 0 replicas";
+    for (size_t i = 0; f->problems != NULL && i < f->problems->n_open; i++) {
+        if (strcmp(f->problems->open[i]->code, "restore-running") == 0 ||
+            strcmp(f->problems->open[i]->code, "restore-unfinished") == 0)
+            return arena_printf(a,
+                                "a restore may hold it, so see 'ctl status'; otherwise 'ctl "
+                                "service start %s' starts it",
+                                service_name(f->service));
+    }
     return arena_printf(a, "run 'ctl service start %s' to start it", service_name(f->service));
 }
 

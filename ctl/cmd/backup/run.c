@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "common/model/level.h"
+#include "common/model/restore_run.h"
 #include "ctl/cmd/backup/backup.h"
 #include "ctl/ops/service.h"
 #include "ctl/ops/when.h"
@@ -59,6 +60,13 @@ static int cancel_run(struct ctl *c)
     if (rc < 0)
         return ctl_error(c, rc, &e);
     (void)fprintf(c->out, "The %s is cancelled.\n", found.items[0]);
+    Skep__Object *now = NULL;
+
+    if (object_get(ctl_context(c), SKEP__KIND__KIND_BACKUP_RUN, body.cancel_id, &now, &e) == 0 &&
+        now->backup_run->drill == NULL && restore_replaces_data(now->backup_run))
+        (void)fprintf(c->err, "Warning: it has begun to replace data, so it completes that. If one "
+                              "of its nodes stays down for 30 seconds, it fails instead, and you "
+                              "must repeat it.\n");
     return 0;
 }
 

@@ -19,7 +19,8 @@
 enum {
     ERROR_BYTES_MAX = 400,
     ASIDE_BYTES_MAX = 1024,
-    /* Only the node knows whether it has replaced the data, so it gets the time for a reboot. */
+    /* Only the node knows whether it has replaced the data, so it gets the time for a reboot,
+     * unless an operator cancels the run. */
     ACTIVATE_PATIENCE_MS = 10 * 60 * 1000,
 };
 
@@ -104,13 +105,14 @@ static void end_job(struct listed_job *job, const Skep__BackupJobStatus *status)
 }
 
 static void watch_node(struct listed_job *job, const struct core_env *env,
-                       const Skep__BackupStep *step)
+                       const Skep__BackupRun *run, const Skep__BackupStep *step)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const Skep__Node *node = store_node(env->store, step->node_id);
     bool runs_on_leader = step->node_id[0] == '\0';
-    uint64_t patience_ms =
-        step->action == ACTION(ACTIVATE) ? ACTIVATE_PATIENCE_MS : BACKUP_WAIT_TIMEOUT_MS;
+    uint64_t patience_ms = step->action == ACTION(ACTIVATE) && !run->cancelled
+                               ? ACTIVATE_PATIENCE_MS
+                               : BACKUP_WAIT_TIMEOUT_MS;
     Skep__BackupJobStatus lost = SKEP__BACKUP_JOB_STATUS__INIT;
 
     if (runs_on_leader || backup_node_state(node) == BACKUP_NODE_USABLE) {
@@ -161,7 +163,7 @@ void backup_jobs_follow(struct backups_core *b, const struct core_env *env)
             }
             job->wanted = true;
             if (job->state == LISTED_RUNNING)
-                watch_node(job, env, run->steps[i]);
+                watch_node(job, env, run, run->steps[i]);
         }
     }
     drop_unwanted(b);

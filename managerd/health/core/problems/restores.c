@@ -1,6 +1,8 @@
 /* Finds the restores and recoveries that are under way, or have left their work undone. */
 #include <string.h>
 
+#include "common/model/node.h"
+#include "common/model/restore_run.h"
 #include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/model/restores.h"
@@ -67,6 +69,46 @@ static bool awaits_only_starts(const Skep__BackupRun *run)
     return found;
 }
 
+/* Returns a node that is down while it is to replace data, or NULL. */
+static const Skep__Node *awaited_node(const struct store *s, const Skep__BackupRun *run)
+{
+    for (size_t i = 0; i < run->n_steps; i++) {
+        const Skep__BackupStep *step = run->steps[i];
+        const Skep__Node *node = store_node(s, step->node_id);
+
+        if (step->action == SKEP__BACKUP_STEP__ACTION__ACTIVATE &&
+            step->state == SKEP__BACKUP_STEP__STATE__RUNNING && node != NULL && node_is_down(node))
+            return node;
+    }
+    return NULL;
+}
+
+static void report_running(struct scan *s, const Skep__BackupRun *run)
+{
+    const Skep__Node *node = awaited_node(s->store, run);
+    const char *text = arena_printf(s->arena, "'ctl backup run --cancel %.12s'", run->id);
+
+    if (node != NULL && !run->cancelled)
+        text = arena_printf(s->arena,
+                            "its services stay stopped while it waits up to ten minutes for node "
+                            "%s, which is down. Start that node. If it is lost, end the wait with "
+                            "%s, and repeat the command that began it",
+                            object_name(&node->base), text);
+    else if (node != NULL)
+        text = arena_printf(s->arena,
+                            "it was cancelled, and is about to give up on node %s; repeat it then",
+                            object_name(&node->base));
+    else if (restore_replaces_data(run))
+        text = "it has begun to replace data, and completes that even if it is cancelled";
+    else
+        text = arena_printf(s->arena, "%s would end that", text);
+    Skep__Problem *p = scan_report(s, PROBLEM_RESTORE_RUNNING, "is restoring a backup", "%s", text);
+
+    p->started_at = run->started_at;
+    if (node != NULL)
+        p->severity = SKEP__PROBLEM__SEVERITY__WARNING;
+}
+
 void find_in_restore(struct scan *s, const void *object)
 {
     const Skep__BackupRun *run = object;
@@ -75,10 +117,7 @@ void find_in_restore(struct scan *s, const void *object)
         return;
     scan_subject(s, store_first(s->store, SKEP__KIND__KIND_CLUSTER));
     if (run->ended_at == 0) {
-        Skep__Problem *p = scan_report(s, PROBLEM_RESTORE_RUNNING, "is restoring a backup",
-                                       "'ctl backup run --cancel %.12s' would end that", run->id);
-
-        p->started_at = run->started_at;
+        report_running(s, run);
         return;
     }
     const struct few stopped = left_stopped(s->store, run);

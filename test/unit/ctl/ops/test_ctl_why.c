@@ -270,6 +270,13 @@ static Skep__ProblemListResponse *leader_lists(const char *fields)
     return list;
 }
 
+TEST(no_start_is_advised_without_a_word_of_a_restore)
+{
+    web->run_state = SKEP__RUN_STATE__RUN_STOPPED;
+    (void)leader_lists("open[0].code=restore-running");
+    expect("stopped", "a restore may hold it");
+}
+
 TEST(the_one_command_is_the_leaders)
 {
     Skep__ProblemListResponse *list = leader_lists(

@@ -515,6 +515,25 @@ TEST(half_restored_data_does_not_become_the_newest_backup)
     ck_assert_str_eq(run(""), "");
 }
 
+TEST(a_cancel_ends_the_wait_for_a_node_that_was_replacing_data)
+{
+    (void)run("");
+    b.hanging = OF(ACTIVATE);
+    ck_assert_int_eq(sim_backups_restore(&b, "data"), 0);
+    run_ms(20000);
+    ck_assert_uint_eq(STARTED(ACTIVATE), 1);
+    lose("n0");
+    run_ms(120000);
+    request(arena_printf(&b.arena, "cancel_id=%s", sim_backups_open(&b)->id));
+    run_ms(2000);
+    ck_assert_ptr_null(sim_backups_open(&b));
+    contains(sim_backups_last(&b, BACKUP_TYPE(RESTORE))->error, "n0 is down");
+    ck_assert_int_eq(sim_backups_restore(&b, "data"), 0);
+    (void)finish();
+    ck_assert_str_eq(sim_backups_last(&b, BACKUP_TYPE(RESTORE))->error, "");
+    ck_assert_int_eq(world_service(w, "db")->run_state, SKEP__RUN_STATE__RUN_ACTIVE);
+}
+
 TEST_LOOP(a_folder_that_is_replaced_after_its_restore_is_other_data, 0, 2)
 {
     static struct disk binds[DISKS_HOSTS];
