@@ -6,6 +6,7 @@
 #include "common/model/mirror.h"
 #include "common/model/node.h"
 #include "common/text.h"
+#include "common/text_list.h"
 #include "ctl/ops/mirror_view.h"
 #include "ctl/ops/redact.h"
 #include "ctl/ops/service.h"
@@ -93,6 +94,36 @@ static const Skep__VolumeCopy *taken_copy(const Skep__Volume *v, const struct ob
     return NULL;
 }
 
+/* A restore sets all its volumes aside at one moment, but a failover takes only those that the same
+ * tasks use. */
+static void tell_of_others(struct context *c, const Skep__VolumeMoveResponse *answer,
+                           const Skep__VolumeCopy *taken, const struct objects *before)
+{
+    for (size_t i = 0; taken->role == ROLE(SUPERSEDED) && i < before->count; i++) {
+        const Skep__Volume *v = before->items[i]->volume;
+        const char *name = v->spec->annotations->name;
+
+        if (strcmp(v->id, answer->volume->id) == 0 ||
+            strcmp(v->stack, answer->volume->stack) != 0 ||
+            text_list_has(answer->together, answer->n_together, name))
+            continue;
+        for (size_t k = 0; k < v->n_copies; k++) {
+            const Skep__VolumeCopy *copy = v->copies[k];
+
+            if (copy->role == ROLE(SUPERSEDED) && volume_copy_exists(copy) &&
+                copy->taken_at == taken->taken_at)
+                tell(c,
+                     arena_printf(c->arena,
+                                  "Volume %s does not go back, although it was set aside with %s",
+                                  name, answer->volume->spec->annotations->name),
+                     0,
+                     arena_printf(c->arena,
+                                  "To take it back, run 'ctl volume failover %s@%s --from %.12s'",
+                                  name, v->holder->hostname, copy->id));
+        }
+    }
+}
+
 /* The answer shows what the leader has chosen, in every release. What a side lacks is on record
  * only until it is made active, so the mirrors are read first. */
 int lost_writes_fail_over(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,
@@ -113,8 +144,10 @@ int lost_writes_fail_over(struct context *c, struct failover_wish wish, Protobuf
     const Skep__VolumeCopy *copy = taken_copy(v, &volumes);
     const Skep__Mirror *m = mirror_view_get(&mirrors, v->mirror_id);
 
-    if (copy != NULL)
+    if (copy != NULL) {
         lost_writes_of_copy(c, copy, "Later writes are not in it");
+        tell_of_others(c, (const Skep__VolumeMoveResponse *)*ret, copy, &volumes);
+    }
     if (copy != NULL && copy->taken_at < v->backed_up_at && wish.from[0] == '\0')
         lost_writes_of_volume(c, v, "That backup may have later writes; see 'ctl backup --help'");
     if (copy != NULL || m == NULL)

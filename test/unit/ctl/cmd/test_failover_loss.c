@@ -5,8 +5,10 @@
 #include "common/message.h"
 #include "ctl/ops/lost_writes.h"
 #include "managerd/model/control.h"
+#include "managerd/store/volume_index.h"
 #include "proto/volume_moves.pb-c.h"
 #include "test/lib/data_situations.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/unit.h"
 
 #define DOWN "status.state=NODE_DOWN"
@@ -108,6 +110,30 @@ TEST_LOOP(only_the_copy_that_is_taken_is_named, 0, ARRAY_LEN(cases))
     data_situation_store(&f, &cases[_i].situation);
     data_situation_serve(&f, &manager);
     expect((size_t)_i, decide(cases[_i].from));
+}
+
+/* No task uses both volumes. In the second case, another restore has set the queue aside. */
+TEST_LOOP(a_volume_of_the_same_restore_that_stays_is_named, 0, 2)
+{
+    Skep__Volume *queue = MESSAGE_NEW(&f.arena, volume);
+
+    data_situation_store(&f, &cases[2].situation);
+    spec_set_all(&queue->base, &f.arena,
+                 "spec.annotations.name=shop_queue stack=shop holder.node_id=n3 "
+                 "holder.hostname=n3" COPY(0, "SUPERSEDED", "n3", NEWER));
+    queue->id = fixture_str(&f, volume_new_id("shop_queue", &f.prng).s);
+    queue->copies[0]->taken_at += _i;
+    ck_assert_int_eq(fixture_add(&f, queue), 0);
+    data_situation_serve(&f, &manager);
+    manager.backup_answer = &decide("n2")->base;
+    struct result r =
+        fake_run(&manager, (const char *const[]){ "volume", "failover", "-qd", "--from", "n2",
+                                                  "shop_data", NULL });
+
+    ck_assert_msg((strstr(r.err, "failover shop_queue@n3 --from copy0'") != NULL) == (_i == 0) &&
+                      strstr(r.err, "shop_data does not") == NULL,
+                  "%s", r.err);
+    result_free(&r);
 }
 
 TEST(a_repeated_request_may_find_the_failover_ended)
