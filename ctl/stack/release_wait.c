@@ -28,6 +28,7 @@ struct waiter {
     const struct deployment *d;
     struct ctl *c;
     const Skep__Release *release; /* NULL: the deployment is part of none */
+    uint64_t number;              /* of its revision when it was first seen; 0: not yet */
     bool told, start_failed;
     uint64_t deadline_ms; /* the caller's */
     uint64_t watched_ms;  /* when the watch was last not suspended */
@@ -106,6 +107,12 @@ static int look_at_verdict(struct watch *watch, struct context *scratch, struct 
     watch->done = returned && (r == NULL || r->base_number != seen->base_number);
     if (watch->done)
         return 0;
+    if (r != NULL && w->number != 0 && r->number > w->number && r->rollback != ROLLBACK(UNDONE))
+        (void)fprintf(w->c->err,
+                      "Warning: another command has changed %s meanwhile. The verdict will be on "
+                      "its revision %" PRIu64 ".\n",
+                      w->d->plan.stack.name, r->number);
+    w->number = r != NULL ? r->number : w->number;
     if (r == NULL)
         w->release = NULL;
     else if (!message_equal((const ProtobufCMessage *)seen, &r->base))

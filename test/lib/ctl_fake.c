@@ -352,6 +352,7 @@ static void fake_rest(struct fake *k, const struct client_wire *w, struct client
         answer(f, k->stale_problems != NULL ? k->stale_problems : k->problems);
     } else if (w->method == SKEP__METHOD__METHOD_PROJECT_GET && k->project != NULL) {
         answer(f, k->project);
+        k->project = k->later_project != NULL ? k->later_project : k->project;
     } else if (w->method == SKEP__METHOD__METHOD_STACK_ROLLBACK) {
         answer(f, &((Skep__StackRollbackResponse)SKEP__STACK_ROLLBACK_RESPONSE__INIT).base);
     } else if (w->method == SKEP__METHOD__METHOD_SWARM_JOIN) {

@@ -54,6 +54,7 @@ struct fake {
     const ProtobufCMessage *problems;       /* NULL: it is too old to list them */
     const ProtobufCMessage *stale_problems; /* take their place until the client has slept */
     const ProtobufCMessage *project;        /* the answer to PROJECT_GET */
+    const ProtobufCMessage *later_project;  /* not NULL: takes its place after one answer */
     const ProtobufCMessage *routes;         /* the list of routes */
     const ProtobufCMessage
         *backup_answer; /* to `ctl backup`, `volume verify` and `failover`; NULL: they fail */

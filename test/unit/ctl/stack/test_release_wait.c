@@ -1,4 +1,4 @@
-/* Tests which command follows the verdict on a release that has failed. */
+/* Tests what a command says while it waits for the verdict on a release, and afterwards. */
 #include <string.h>
 
 #include "common/message.h"
@@ -45,6 +45,31 @@ TEST_LOOP(a_rollback_that_has_helped_leads_to_the_service_whose_log_is_shown, 0,
                      -ERR_PRECONDITION);
     ck_assert_int_eq(fclose(out), 0);
     ck_assert_msg(strstr(text, _i == 0 ? "Next: behind\n" : "Next: front\n") != NULL, "%s", text);
+    client_close(c.client);
+    arena_deinit(&c.arena);
+    fake_deinit(&k);
+}
+
+TEST_LOOP(a_deployment_that_overtakes_the_watched_one_gets_a_warning, 0, 2)
+{
+    char text[4096] = "";
+    struct fake k = { .now_ms = 1 };
+    FILE *out = fmemopen(text, sizeof(text) - 1, "w");
+    struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
+    Skep__ProjectGetResponse *first = MESSAGE_NEW(&k.arena, project_get_response);
+    Skep__ProjectGetResponse *later = MESSAGE_NEW(&k.arena, project_get_response);
+    const struct deployment d = { .plan.stack = { .ctl = &c, .name = "shop" }, .protects = true };
+
+    spec_set_all(&first->base, &k.arena, "project.release.state=WATCHED project.release.number=2");
+    spec_set_all(&later->base, &k.arena, "project.release.state=PASSED project.release.ended_at=1");
+    later->project->release->number = 2 + (uint64_t)_i;
+    k.project = &first->base;
+    k.later_project = &later->base;
+    ck_assert_int_eq(release_wait(&(struct release_wait){ .deployment = &d }, &(struct err){ 0 }),
+                     0);
+    ck_assert_int_eq(fclose(out), 0);
+    ck_assert_msg((strstr(text, "another command has changed shop") != NULL) == (_i == 1), "%s",
+                  text);
     client_close(c.client);
     arena_deinit(&c.arena);
     fake_deinit(&k);
