@@ -7,7 +7,8 @@
 #include "managerd/store/store.h"
 
 /* Returns the spec that has written the service's data. That is the one before the current spec
- * while the update is paused, limited to canaries, or has not run any task yet. */
+ * while the update is paused, limited to canaries, or has not run any task yet. For a migration, it
+ * is the last one that has completed. */
 const Skep__ServiceSpec *backup_serving_spec(const struct store *s, const Skep__Service *service);
 Skep__BackupRevision *backup_revision_of(struct arena *a, const struct store *s,
                                          const Skep__Service *service);

@@ -139,6 +139,8 @@ static void deploy(struct site *s, const char *name, const char *first, const ch
 static void deploy_shop(struct site *s, bool migration_fails)
 {
     struct months *m = s->m;
+    /* The later failure comes after the update's monitor period. */
+    const char *failure = m->release % 2 == 0 ? "crash-1" : "crash-8";
 
     deploy(s, "shop_db", mount_text(s, DATA), mount_text(s, WAL));
     if (m->has_reader)
@@ -146,7 +148,7 @@ static void deploy_shop(struct site *s, bool migration_fails)
                " task.container.mounts[0].read_only=true backup.schedule=@weekly");
     deploy(s, "shop_migrate", " task.restart.condition=RESTART_NONE task.restart.may_exit=true",
            arena_printf(&m->arena, " task.container.image=migrate:%u-%s", ++m->release,
-                        migration_fails ? "crash-1" : "exit-1"));
+                        migration_fails ? failure : "exit-1"));
     deploy(s, WEB_SERVICE, mount_text(s, UPLOADS),
            arena_printf(&m->arena,
                         " task.container.image=web:%u depends_on[0].service=shop_migrate"

@@ -674,6 +674,11 @@ TEST(a_replaced_copy_is_used_that_had_caught_up_unreported)
     ck_assert_str_eq(mix_run(UINT64_C(10000194382793773), NULL).broken, "");
 }
 
+TEST(a_stack_comes_back_without_the_migration_that_failed_late)
+{
+    ck_assert_str_eq(mix_run_months(53, NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
