@@ -9,6 +9,7 @@
 #include "managerd/backups/core/restore_data.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/model/restores.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/store/each.h"
 
@@ -27,21 +28,35 @@ static bool is_same_place(const Skep__BackupStep *step, const Skep__BackupStep *
              strcmp(restored->service, item->service) == 0));
 }
 
-static bool has_brought(const Skep__BackupStep *step, const Skep__BackupStep *upload)
+/* Tells whether the service still has the volume that the step has restored. */
+static bool is_still_claimed(const struct store *s, const Skep__BackupStep *step,
+                             const char *service)
+{
+    for (const Skep__Volume *v = volume_first_named(s, step->snapshot->item->name); v != NULL;
+         v = volume_next_named(s, v)) {
+        for (size_t i = 0; strcmp(volume_backup_source(v), step->copy_id) == 0 && i < v->n_claims;
+             i++) {
+            if (strcmp(v->claims[i]->service, service) == 0 &&
+                volume_claimant(s, v, v->claims[i]) != NULL)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Services count by their names, because `down` and `up` give them other ids. */
+static bool has_brought(const struct store *store, const Skep__BackupStep *step,
+                        const Skep__BackupStep *upload)
 {
     const Skep__BackupSnapshot *s = upload->snapshot;
 
     /* A recovery has told the operator to load the dump. */
-    bool awaits_dump = step->action == ACTION(FETCH) && step->snapshot->item->type == ITEM(DUMP);
-
-    if (!awaits_dump && (step->action != ACTION(ACTIVATE) || step->state != STATE(DONE)))
+    if (step->action == ACTION(FETCH) && step->snapshot->item->type == ITEM(DUMP))
+        return strcmp(step->snapshot->item->path, s->item->path) == 0;
+    if (step->action != ACTION(ACTIVATE) || step->state != STATE(DONE))
         return false;
-    /* `down` and `up` give the service another id, and leave the loaded dump in its volume. */
-    if (awaits_dump && strcmp(step->snapshot->item->path, s->item->path) == 0)
-        return true;
     if (s->item->type == ITEM(DUMP))
-        return upload->n_service_ids > 0 &&
-               text_list_has(step->service_ids, step->n_service_ids, upload->service_ids[0]);
+        return is_still_claimed(store, step, s->item->name);
     if (step->snapshot->item->type != s->item->type)
         return false;
     return strcmp(step->copy_id, s->source) == 0 || is_same_place(step, upload);
@@ -73,7 +88,7 @@ Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *
 
             if ((last == NULL || run->meta->version > last->meta->version) &&
                 (only_id == NULL || strcmp(id, only_id) == 0) &&
-                has_brought(run->steps[i], upload)) {
+                has_brought(s, run->steps[i], upload)) {
                 last = run;
                 found = run->steps[i];
                 found_id = id;

@@ -80,12 +80,12 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
                            "The deleted volume is newer: bring it back with 'ctl volume undelete "
                            "%s' (--since chooses among several removals)",
                            stack);
-    return arena_printf(
-        a,
-        "The last backup of the former data, of %s, is kept. %s, or run 'ctl "
-        "backup accept %s' if this is intended%s",
-        backup_snapshot_text(a, former), way, name,
-        item->type == SKEP__BACKUP_ITEM__TYPE__DUMP ? ", and when you have loaded it" : "");
+    return arena_printf(a,
+                        "The last backup of the former data, of %s, is kept. %s, or run 'ctl "
+                        "backup accept %s' if this is intended%s",
+                        backup_snapshot_text(a, former), way, name,
+                        item->type == SKEP__BACKUP_ITEM__TYPE__DUMP ? ", or once you have loaded it"
+                                                                    : "");
 }
 
 const char *backup_gap_advice(struct arena *a, const struct store *s, const Skep__BackupItem *item)

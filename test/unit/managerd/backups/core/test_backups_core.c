@@ -515,6 +515,21 @@ TEST(half_restored_data_does_not_become_the_newest_backup)
     ck_assert_str_eq(run(""), "");
 }
 
+/* In the second case, the service comes back on a new volume. */
+TEST_LOOP(the_dump_of_a_restored_volume_continues_after_down_and_up, 0, 2)
+{
+    create("pg", DATA "tables backup.dump=pg_dump");
+    ck_assert_str_eq(run(""), "");
+    ck_assert_int_eq(sim_backups_restore(&b, "tables"), 0);
+    (void)finish();
+    ck_assert_int_eq(world_service_remove(w, "pg"), 0);
+    run_ms(5000);
+    create("pg", _i == 0 ? DATA "tables backup.dump=pg_dump" : DATA "new backup.dump=pg_dump");
+    run_ms(5000);
+    ck_assert_str_eq(run(""), "");
+    ck_assert_int_eq(item("dumps/pg")->record->former != NULL, _i == 1);
+}
+
 TEST(a_cancel_ends_the_wait_for_a_node_that_was_replacing_data)
 {
     (void)run("");
