@@ -1,5 +1,6 @@
 /* Deploys and removes the two stacks, and lets their services write. */
 #include "common/model/compose_rules.h"
+#include "common/model/service.h"
 #include "managerd/model/volume_use.h"
 #include "test/lib/spec_text.h"
 #include "test/sim/mix/months.h"
@@ -172,6 +173,10 @@ void site_deploy(struct site *s, const char *stack, bool migration_fails)
             deploy(s, "blog_any", mount_text(s, SCRATCH), "");
     }
     site_settle(s);
+    if (migration_fails && strcmp(stack, "shop") == 0 &&
+        service_update_state(world_service(&s->world, "shop_migrate")) ==
+            SKEP__UPDATE_STATUS__STATE__COMPLETED)
+        months_break(s->m, "K13: the update of a failed migration counts as completed");
 }
 
 static const ProtobufCMessage *next_of_stack(const struct site *s, Skep__Kind kind,

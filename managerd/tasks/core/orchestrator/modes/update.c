@@ -64,10 +64,11 @@ static void set_status(struct pass *p, state_t state, Skep__Reason reason, const
 
     if (service.update_status != NULL)
         status = *service.update_status;
-    if (state == SKEP__UPDATE_STATUS__STATE__UPDATING) {
+    if (state == SKEP__UPDATE_STATUS__STATE__UPDATING)
         status.started_at = p->env->wall_ns;
+    if (state == SKEP__UPDATE_STATUS__STATE__UPDATING ||
+        state == SKEP__UPDATE_STATUS__STATE__PAUSED)
         status.completed_at = 0;
-    }
     if (state == SKEP__UPDATE_STATUS__STATE__COMPLETED ||
         state == SKEP__UPDATE_STATUS__STATE__ROLLBACK_COMPLETED) {
         status.completed_at = p->env->wall_ns;
@@ -416,10 +417,65 @@ static bool withdraw_abandoned(struct pass *p, struct slot **slots, size_t n)
     return any;
 }
 
+/* Returns a task that has failed for good, if no task of the current spec has ever completed. */
+static const Skep__Task *final_failure(struct pass *p)
+{
+    const Skep__Task *failure = NULL;
+
+    for (const struct slot *s = p->slots; s < p->slots + p->slot_count; s++) {
+        const Skep__Task *newest = slot_newest(s);
+
+        for (size_t i = 0; i < s->task_count; i++) {
+            if (task_is_wanted(s->tasks[i]) ||
+                (task_completed(s->tasks[i]) && service_task_same_body(p, s->tasks[i])))
+                return NULL;
+        }
+        if (newest != NULL && task_failed(newest) && !service_task_stale(p, newest))
+            failure = newest;
+    }
+    return failure;
+}
+
+static bool has_completed_everywhere(struct pass *p)
+{
+    for (const struct slot *s = p->slots; s < p->slots + p->slot_count; s++) {
+        const Skep__Task *newest = slot_newest(s);
+
+        if (newest == NULL || !task_completed(newest) || !task_ended_itself(newest) ||
+            service_task_stale(p, newest))
+            return false;
+    }
+    return p->slot_count > 0;
+}
+
+/* A migration can fail after its monitor period, and can complete when an operator starts it again.
+ * The outcome of its update follows that, because rollbacks choose their revision by it. */
+static void follow_migration(struct pass *p)
+{
+    const Skep__UpdateStatus *status = p->service->update_status;
+    const Skep__Task *failure;
+
+    if (status == NULL || !service_may_complete(p->service->spec) || p->frozen || !pass_room(p))
+        return;
+    if (status->state == SKEP__UPDATE_STATUS__STATE__COMPLETED &&
+        (failure = final_failure(p)) != NULL && dependency_must_complete(p) &&
+        settings_of_update(p)->failure_action != SKEP__UPDATE_FAILURE_ACTION__FAILURE_CONTINUE) {
+        set_status(p, SKEP__UPDATE_STATUS__STATE__PAUSED, REASON(TASK_FAILED),
+                   message(p, "update paused", failure), failure);
+        p->update_paused = true;
+    } else if (status->state == SKEP__UPDATE_STATUS__STATE__PAUSED && !status->canary_pending &&
+               update_reason(status) == REASON(TASK_FAILED) && has_completed_everywhere(p) &&
+               dependency_must_complete(p)) {
+        set_status(p, SKEP__UPDATE_STATUS__STATE__COMPLETED, REASON(NONE), "update completed",
+                   NULL);
+    }
+}
+
 bool update_judge(struct pass *p, struct slot **slots, size_t n)
 {
     if (withdraw_abandoned(p, slots, n))
         return true;
+    follow_migration(p);
     if (!service_is_updating(p->service) || !pass_room(p))
         return false;
     const struct update *u = survey(p, slots, n);

@@ -1,4 +1,5 @@
 /* Tests which version gets new tasks while an update waits and the former version cannot run. */
+#include "common/model/service.h"
 #include "common/model/task.h"
 #include "test/lib/disks_rig.h"
 #include "test/sim/cluster_files.h"
@@ -54,4 +55,44 @@ TEST(a_host_that_returns_gets_no_task_whose_secret_was_removed)
     has_one_task("logs:2", SKEP__TASK_STATE__TASK_READY);
     deploy("web", "task.container.image=web:3");
     has_one_task("logs:2", SKEP__TASK_STATE__TASK_RUNNING);
+}
+
+#define ONCE "task.restart.condition=RESTART_NONE task.restart.may_exit=true task.container.image="
+#define STATE_OF(name) service_update_state(world_service(w, name))
+
+static void end_migration(Skep__TaskState state)
+{
+    struct store_iter it;
+    const Skep__Task *t = store_service_tasks(w->store, world_service(w, "migrate")->id, &it);
+
+    while (t != NULL && t->status->state != SKEP__TASK_STATE__TASK_RUNNING)
+        t = store_iter_next(&it);
+    ck_assert_ptr_nonnull(t);
+    ck_assert(world_task_end(w, t->id, state));
+    world_run_ms(w, 2000);
+}
+
+static void start_migration(void)
+{
+    Skep__Service service = *world_service(w, "migrate");
+
+    service.start_count++;
+    store_tx_update(w->tx, &service.base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    world_run_ms(w, 20000);
+}
+
+/* In the second case no service waits for it, so it may be a server that has crashed. */
+TEST_LOOP(the_outcome_of_a_migrations_update_follows_its_end, 0, 2)
+{
+    deploy("migrate", ONCE "exit-1");
+    deploy("web", _i == 0 ? "depends_on[0].service=migrate depends_on[0].condition=COMPLETED" : "");
+    deploy("migrate", ONCE "long");
+    ck_assert_int_eq(STATE_OF("migrate"), SKEP__UPDATE_STATUS__STATE__COMPLETED);
+    end_migration(SKEP__TASK_STATE__TASK_FAILED);
+    ck_assert_int_eq(service_is_paused(world_service(w, "migrate")), _i == 0);
+    start_migration();
+    ck_assert_int_eq(service_is_paused(world_service(w, "migrate")), _i == 0);
+    end_migration(SKEP__TASK_STATE__TASK_COMPLETE);
+    ck_assert_int_eq(STATE_OF("migrate"), SKEP__UPDATE_STATUS__STATE__COMPLETED);
 }
