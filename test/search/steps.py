@@ -418,7 +418,10 @@ class Steps:
         found = set()
         for file in copy.rglob('*'):
             if file.is_file() and not file.is_symlink():
-                found.update(word.decode() for word in re.findall(rb'entry\d+', file.read_bytes()))
+                data = file.read_bytes()
+                if file.parent.name == 'pg_wal':  # PostgreSQL's page headers can stand in the middle of an entry.
+                    data = b''.join(data[at + 24:at + 8192] for at in range(0, len(data), 8192))
+                found.update(word.decode() for word in re.findall(rb'entry\d+', data))
                 self.fail('data', file.name not in listed and f'the listing of {what} lacks {file.name}')
         shutil.rmtree(copy)
         # In a database's page, the next byte may be a digit too.
