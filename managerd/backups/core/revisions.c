@@ -49,11 +49,10 @@ static const Skep__Revision *last_completed(const struct store *s, const Skep__S
 const Skep__ServiceSpec *backup_serving_spec(const struct store *s, const Skep__Service *service)
 {
     const Skep__Revision *proven = release_proven(s, service);
-    /* A migration's update completes after its monitor period, whatever the task does later. */
-    const Skep__Revision *done =
-        way_back_is_awaited(s, service->spec) ? last_completed(s, service) : NULL;
+    const Skep__Revision *done = last_completed(s, service);
 
-    if (done != NULL && release_can_run(s, done->spec))
+    /* A migration's update counts as completed while its task runs, or is retried. */
+    if (done != NULL && way_back_is_awaited(s, service->spec) && release_can_run(s, done->spec))
         return release_same_tasks(done->spec, service->spec) ? service->spec : done->spec;
     if (proven != NULL && release_can_run(s, proven->spec) &&
         (release_is_held(service) || !has_run_current_spec(s, service)))
