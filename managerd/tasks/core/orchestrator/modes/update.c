@@ -417,6 +417,11 @@ static bool withdraw_abandoned(struct pass *p, struct slot **slots, size_t n)
     return any;
 }
 
+static bool has_run_to_its_end(const Skep__Task *t)
+{
+    return task_completed(t) && task_ended_itself(t);
+}
+
 /* Returns a task that has failed for good, if no task of the current spec has ever completed. */
 static const Skep__Task *final_failure(struct pass *p)
 {
@@ -427,7 +432,7 @@ static const Skep__Task *final_failure(struct pass *p)
 
         for (size_t i = 0; i < s->task_count; i++) {
             if (task_is_wanted(s->tasks[i]) ||
-                (task_completed(s->tasks[i]) && service_task_same_body(p, s->tasks[i])))
+                (has_run_to_its_end(s->tasks[i]) && service_task_same_body(p, s->tasks[i])))
                 return NULL;
         }
         if (newest != NULL && task_failed(newest) && !service_task_stale(p, newest))
@@ -441,8 +446,7 @@ static bool has_completed_everywhere(struct pass *p)
     for (const struct slot *s = p->slots; s < p->slots + p->slot_count; s++) {
         const Skep__Task *newest = slot_newest(s);
 
-        if (newest == NULL || !task_completed(newest) || !task_ended_itself(newest) ||
-            service_task_stale(p, newest))
+        if (newest == NULL || !has_run_to_its_end(newest) || service_task_stale(p, newest))
             return false;
     }
     return p->slot_count > 0;
