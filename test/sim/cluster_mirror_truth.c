@@ -1,6 +1,7 @@
 /* Checks the rules of cluster_mirrors.h, and sets hosts back. The limits that it allows for are
  * those of "Disk snapshots and cloned hosts" in docs/limits.md. */
 #include "common/model/node.h"
+#include "managerd/mirrors/core/internal.h"
 #include "test/sim/cluster_mirrors_internal.h"
 
 enum { TELLING_STAMPS = 3 }; /* fewer are the last two seconds */
@@ -139,7 +140,10 @@ static void note_limits(struct drbd *d, struct disk *k, const Skep__Mirror *m)
     const Skep__MirrorSide *side = side_of(d, k);
     const bool blind = is_in_doubt(d, m) || !mirrors_prove(d->w->store, m);
 
-    truth_of(d, m->id)->excused |= k->past.set_back && blind;
+    /* The managers' doubt can end within one tick, but it leaves a gap in the epochs. */
+    truth_of(d, m->id)->excused |=
+        k->past.set_back &&
+        (blind || (k->past.epoch != 0 && m->epoch >= k->past.epoch + EPOCH_GAP));
     k->past.suspect |= host_of(d, k)->older;
     /* A resumed machine goes on counting. */
     if (k->past.resumed && k->dev.primary && side != NULL && side->went_back == NULL)

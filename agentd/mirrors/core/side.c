@@ -357,8 +357,9 @@ static Skep__MirrorStatus__Disk disk_of(const struct side_facts *f)
 {
     if (!f->has_files || side_has_failed(f))
         return SKEP__MIRROR_STATUS__DISK__ABSENT;
-    /* A former side is never attached, and a catch-up may have begun or ended unreported. */
-    const enum drbd_disk disk = !f->drbd.exists && f->stored != NULL && is_former(f->stored)
+    /* A catch-up may have begun or ended unreported, and a stale side may never be attached again,
+     * as when it is replaced or its managers are restored. */
+    const enum drbd_disk disk = !f->drbd.exists && f->stored != NULL && is_stale(f->stored->own)
                                     ? f->detached_disk
                                     : f->drbd.disk;
 

@@ -679,6 +679,16 @@ TEST(a_stack_comes_back_without_the_migration_that_failed_late)
     ck_assert_str_eq(mix_run_months(53, NULL).broken, "");
 }
 
+TEST(restored_managers_can_use_a_stale_copy_that_is_not_attached)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10030993381180059), NULL).broken, "");
+}
+
+TEST(restored_managers_adopt_a_leftover_disk_from_a_snapshot)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10030993381180095), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -170,7 +170,7 @@ TEST(a_former_side_without_files_stores_nothing)
     ck_assert_int_eq(side_next_for_device(&f), SIDE_STORE);
 }
 
-TEST(only_a_former_side_reports_what_its_metadata_says)
+TEST(only_a_stale_side_reports_what_its_metadata_says)
 {
     f = (struct side_facts){ .stored = &stored, .given = &given, .has_files = true };
     f.detached_disk = DRBD_CONSISTENT;
