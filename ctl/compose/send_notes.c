@@ -97,8 +97,8 @@ int send_confirm(const struct storage *st, const struct stored *it, const char *
 
 void send_tell_way_back(struct ctl *c, const struct stored *it)
 {
-    for (int i = 0;
-         it->sends && it->replaced && i < LOOKS_MAX && client_sleep(c->client, PAUSE_MS, NULL) == 0;
+    for (int i = 0; (it->sends || it->tie != NULL) && it->replaced && i < LOOKS_MAX &&
+                    client_sleep(c->client, PAUSE_MS, NULL) == 0;
          i++) {
         struct objects all = { 0 };
         int rc = object_list(ctl_context(c), SKEP__KIND__KIND_VOLUME, NULL, &all, NULL);

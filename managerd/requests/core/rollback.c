@@ -49,6 +49,20 @@ Skep__ServiceSpec *rollback_spec(const struct control_env *env, const struct rol
     return spec;
 }
 
+/* Returns what `then` has in place of a volume that is written to, or NULL. */
+static const char *replacement_of(const Skep__Mount *m, const Skep__ContainerSpec *then)
+{
+    for (size_t i = 0; i < then->n_mounts; i++) {
+        const Skep__Mount *other = then->mounts[i];
+
+        if (m->type == SKEP__MOUNT__TYPE__VOLUME && m->source[0] != '\0' && !m->read_only &&
+            strcmp(other->target, m->target) == 0 && other->source[0] != '\0' &&
+            strcmp(other->source, m->source) != 0)
+            return other->source;
+    }
+    return NULL;
+}
+
 void rollback_warn(const struct control_env *env, const Skep__ServiceSpec *now,
                    const Skep__ServiceSpec *then, struct control_subject *subject)
 {
@@ -60,6 +74,17 @@ void rollback_warn(const struct control_env *env, const Skep__ServiceSpec *now,
             "the routes of service %s lose their password or their allowed addresses; set them "
             "again with --https-basic-auth or --https-allow-add",
             then->annotations->name);
+    for (size_t i = 0; now != NULL && i < now->task->container->n_mounts; i++) {
+        const Skep__Mount *m = now->task->container->mounts[i];
+        const char *other = replacement_of(m, c);
+
+        if (other != NULL && subject->warning_count < CONTROL_WARNINGS_MAX)
+            subject->warnings[subject->warning_count++] = arena_printf(
+                env->arena,
+                "Warning: service %s returns to %s at %s, which lacks what it has written to "
+                "volume %s; that volume stays",
+                then->annotations->name, other, m->target, m->source);
+    }
     for (size_t i = 0; i < c->n_secrets && subject->warning_count < CONTROL_WARNINGS_MAX; i++) {
         const char *id = c->secrets[i]->secret_id;
         const ProtobufCMessage *secret = store_get(env->core->store, SKEP__KIND__KIND_SECRET, id);

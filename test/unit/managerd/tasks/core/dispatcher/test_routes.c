@@ -358,6 +358,19 @@ TEST_LOOP(a_manual_rollback_that_opens_a_route_warns, 0, ARRAY_LEN(access_rules)
     ck_assert_uint_eq(subject.warning_count, 1);
 }
 
+TEST_LOOP(a_rollback_from_a_volume_to_other_data_warns, 0, 2)
+{
+#define AT_DATA "task.container.mounts[0].target=/data task.container.mounts[0].source="
+    const Skep__ServiceSpec *stored =
+        spec_service(&arena, "web", AT_DATA "stored task.container.mounts[0].type=VOLUME");
+    struct control_subject subject = { .warning_count = 0 };
+    struct core_env core = world_env(&world);
+
+    rollback_warn(&(struct control_env){ .core = &core, .arena = &arena }, stored,
+                  _i == 0 ? stored : spec_service(&arena, "web", AT_DATA "/srv/data"), &subject);
+    ck_assert_uint_eq(subject.warning_count, (unsigned)_i);
+}
+
 TEST_LOOP(a_deployment_that_opens_a_route_warns, 0, ARRAY_LEN(access_rules))
 {
     Skep__ServiceUpdateRequest request = SKEP__SERVICE_UPDATE_REQUEST__INIT;
