@@ -41,6 +41,21 @@ bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec)
     return false;
 }
 
+const Skep__Revision *way_back_last_migration(const struct store *s, const Skep__Service *service)
+{
+    const Skep__Task *last = NULL;
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (task_completed(t) && task_ended_itself(t) &&
+            (last == NULL || t->spec_version > last->spec_version))
+            last = t;
+    }
+    return last != NULL && way_back_is_awaited(s, service->spec) ? store_task_revision(s, last)
+                                                                 : NULL;
+}
+
 /* A task that was merely stopped shows nothing, because an update also interrupts a migration. */
 bool way_back_shows_server(const Skep__Service *service, const Skep__Task *t)
 {

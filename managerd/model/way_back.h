@@ -12,6 +12,8 @@
 bool way_back_same_version(const Skep__ServiceSpec *a, const Skep__ServiceSpec *b);
 /* Tells whether another service waits for this one to complete. */
 bool way_back_is_awaited(const struct store *s, const Skep__ServiceSpec *spec);
+/* Returns the last revision of such a service that has run to its end, or NULL. */
+const Skep__Revision *way_back_last_migration(const struct store *s, const Skep__Service *service);
 /* Tells whether the task has got requests or has run for long, and has not ended by itself. */
 bool way_back_shows_server(const Skep__Service *service, const Skep__Task *t);
 /* Tells whether the service runs to its end, as a migration does. A rollback would run it again. */

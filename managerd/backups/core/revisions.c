@@ -4,7 +4,6 @@
 
 #include "common/model/compose_rules.h"
 #include "common/model/image_name.h"
-#include "common/model/task.h"
 #include "common/text.h"
 #include "common/tls/crypto.h"
 #include "managerd/model/image_use.h"
@@ -32,27 +31,13 @@ static bool has_run_current_spec(const struct store *s, const Skep__Service *ser
     return false;
 }
 
-static const Skep__Revision *last_completed(const struct store *s, const Skep__Service *service)
-{
-    const Skep__Task *last = NULL;
-    struct store_iter it;
-
-    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL;
-         t = store_iter_next(&it)) {
-        if (task_completed(t) && task_ended_itself(t) &&
-            (last == NULL || t->spec_version > last->spec_version))
-            last = t;
-    }
-    return last != NULL ? store_task_revision(s, last) : NULL;
-}
-
 const Skep__ServiceSpec *backup_serving_spec(const struct store *s, const Skep__Service *service)
 {
     const Skep__Revision *proven = release_proven(s, service);
-    const Skep__Revision *done = last_completed(s, service);
+    const Skep__Revision *done = way_back_last_migration(s, service);
 
     /* A migration's update counts as completed while its task runs, or is retried. */
-    if (done != NULL && way_back_is_awaited(s, service->spec) && release_can_run(s, done->spec))
+    if (done != NULL && release_can_run(s, done->spec))
         return release_same_tasks(done->spec, service->spec) ? service->spec : done->spec;
     if (proven != NULL && release_can_run(s, proven->spec) &&
         (release_is_held(service) || !has_run_current_spec(s, service)))

@@ -76,15 +76,32 @@ static const char *options_of(struct scan *s, struct way w)
                         w.to->number);
 }
 
+/* The history has no outcome for a job, nor a failure for a migration that is retried. */
+static bool holds_open_migration(const struct store *s, const Skep__HistoryEntry *e)
+{
+    for (size_t i = 0; i < e->n_members; i++) {
+        const Skep__HistoryMember *m = e->members[i];
+        const Skep__Service *service = store_service(s, m->service_id);
+        const Skep__Revision *done = service != NULL ? way_back_last_migration(s, service) : NULL;
+        const Skep__Revision *own = store_revision(s, m->service_id, m->spec_version);
+
+        if (done != NULL && own != NULL && own->spec_version > done->spec_version &&
+            !way_back_same_version(done->spec, own->spec))
+            return true;
+    }
+    return false;
+}
+
 /* Returns the last revision that did not fail and whose data a release has backed up, or 0. The
  * search ends at a return with data, and at a user's release without a backup. */
-static uint64_t find_served(const Skep__History *h)
+static uint64_t find_served(const struct store *s, const Skep__History *h)
 {
     for (size_t i = h != NULL ? h->n_entries : 0; i-- > 0;) {
         const Skep__HistoryEntry *e = h->entries[i];
         bool lacks_backup = e->batch != 0 && !revisions_batch_has_backup(h, e->batch);
 
-        if (revisions_backup_of(h, e->number) != NULL && !revision_holds_failure(h, e))
+        if (revisions_backup_of(h, e->number) != NULL && !revision_holds_failure(h, e) &&
+            !holds_open_migration(s, e))
             return e->number;
         if (e->restores != 0 ? e->backup_id[0] != '\0' : lacks_backup && !e->scaling)
             break;
@@ -100,7 +117,8 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
     const Skep__History *h = stack != NULL && s->offer_cost < OFFER_COST_MAX
                                  ? revisions_assemble(s->store, stack, &a)
                                  : NULL;
-    const Skep__HistoryEntry *next = revisions_backup_of(h, find_served(h));
+    const uint64_t served = find_served(s->store, h);
+    const Skep__HistoryEntry *next = revisions_backup_of(h, served);
     char time[TEXT_TIME_MAX];
 
     if (h == NULL || next == NULL)
@@ -112,7 +130,7 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
     scan_explain(s, p,
                  "If the former version cannot use the present data, 'ctl stack rollback --to "
                  "%" PRIu64 " --with-data %s' returns to both, and gives up all writes since %s",
-                 find_served(h), shell_quote(&a, stack),
+                 served, shell_quote(&a, stack),
                  run != NULL
                      ? text_format_time(time, run->started_at - run->started_at % TEXT_NS_PER_S)
                      : arena_printf(&a, "the backup before revision %" PRIu64, next->number));

@@ -331,6 +331,24 @@ TEST(a_rollback_that_was_undone_is_no_place_to_return_to)
     returns_with_data_to(first, "worker", false);
 }
 
+#define RETRIED                                                                                    \
+    "task.restart.condition=RESTART_ON_FAILURE task.restart.may_exit=true "                        \
+    "update.failure_action=FAILURE_CONTINUE"
+
+TEST(a_migration_that_is_still_retried_is_no_place_to_return_to)
+{
+    protect(false);
+    deploy("migrate", "exit-1:1", RETRIED);
+    deploy("extra", "extra:1", "depends_on[0].service=migrate depends_on[0].condition=COMPLETED");
+    const uint64_t first = last_revision();
+
+    send_after(1, "migrate", "crash-8:2", RETRIED);
+    visit(30);
+    send_after(2, "worker", "crash-1:2", "");
+    visit(30);
+    returns_with_data_to(first, "worker", true);
+}
+
 TEST(half_of_an_interrupted_release_is_no_place_to_return_to)
 {
     const uint64_t first = last_revision();
