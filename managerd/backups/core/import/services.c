@@ -7,6 +7,7 @@
 #include "common/model/service.h"
 #include "common/model/title.h"
 #include "common/text_list.h"
+#include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/import/internal.h"
 #include "managerd/backups/core/revisions.h"
 #include "managerd/model/constraint.h"
@@ -16,6 +17,7 @@
 #include "managerd/model/secret_rollout.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/validation/validate.h"
+#include "managerd/model/way_back.h"
 #include "managerd/store/levels.h"
 #include "managerd/store/secret_versions.h"
 
@@ -310,6 +312,38 @@ static bool has_done_its_work(const struct import *im, const struct import_servi
             file_run_counts(im->former, s->former, t));
 }
 
+static bool is_within_reach(const struct import *im, const struct import_service *s,
+                            const struct backup_item *it)
+{
+    for (size_t i = 0; i < s->spec->n_depends_on; i++) {
+        const Skep__Service *on = store_service_named(im->former, s->spec->depends_on[i]->service);
+
+        if (on != NULL && text_list_has(it->service_ids, it->service_count, on->id))
+            return true;
+    }
+    return text_list_has(it->service_ids, it->service_count, s->former->id);
+}
+
+/* The state can be from a later backup than the data that a migration has changed. */
+static bool has_lost_its_work(struct import *im, const struct import_service *s,
+                              const Skep__Task *t)
+{
+    for (const struct backup_item *it = im->items.items; it < im->items.items + im->items.count;
+         it++) {
+        if (!backup_item_is_files(it->item) || it->item->disposable || !is_within_reach(im, s, it))
+            continue;
+        const Skep__BackupSnapshot *data = import_part_of(im, it).snapshot;
+
+        if (data->id[0] != '\0' && data->taken_at < t->status->applied_at &&
+            way_back_is_awaited(im->former, s->spec)) {
+            import_note(im, "service %s runs again, because the data of %s is from before its run",
+                        s->spec->annotations->name, it->item->name);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Only its completed task keeps a job from running again, and lets its dependents start. */
 void import_task(struct import *im, const void *object)
 {
@@ -321,7 +355,8 @@ void import_task(struct import *im, const void *object)
     Skep__Task task = SKEP__TASK__INIT;
     struct id id = id_from_prng(im->env->prng);
 
-    if (s == NULL || !import_awaits_start(service) || !has_done_its_work(im, s, former))
+    if (s == NULL || !import_awaits_start(service) || !has_done_its_work(im, s, former) ||
+        has_lost_its_work(im, s, former))
         return;
     const Skep__Task *present = import_counterpart(im, former);
 

@@ -352,6 +352,22 @@ TEST(completed_jobs_and_missed_times_do_not_run)
     ck_assert_uint_eq(store_service_task_count(now->s, "yearly"), 0);
 }
 
+/* The data is of the time 100. The migration reaches it in the first two cases, and ended later in
+ * the last two. */
+TEST_LOOP(a_migration_runs_again_on_data_from_before_it, 0, 3)
+{
+    add_two_databases();
+    add_service(&old, "migrate", _i < 2 ? JOB " depends_on[0].service=db" : JOB);
+    add_service(&old, "web", "depends_on[0].service=migrate depends_on[0].condition=COMPLETED");
+    add(&old, fixture_task(&old, "t", "migrate", 0),
+        arena_printf(&old.arena, "status.state=TASK_COMPLETE status.applied_at=%d",
+                     _i == 0 ? 99 : 101));
+    back_up(NULL);
+    recover_fully(NULL);
+    ck_assert_int_eq(store_task(now->s, "t") == NULL, _i == 1);
+    ck_assert_int_eq(has_note("migrate runs again"), _i == 1);
+}
+
 TEST_LOOP(a_large_import_continues_after_any_transaction, 1, 6)
 {
     enum { SECRETS = 6, SECRET_BYTES = 400000 };
