@@ -44,10 +44,9 @@ static bool is_still_claimed(const struct store *s, const Skep__BackupStep *step
     return false;
 }
 
-/* Services count by their names, because `down` and `up` give them other ids. A step that was found
- * when the upload began is `known`, whatever has become of its volume since. */
+/* Services count by their names, because `down` and `up` give them other ids. */
 static bool has_brought(const struct store *store, const Skep__BackupStep *step,
-                        const Skep__BackupStep *upload, bool known)
+                        const Skep__BackupStep *upload)
 {
     const Skep__BackupSnapshot *s = upload->snapshot;
 
@@ -57,7 +56,7 @@ static bool has_brought(const struct store *store, const Skep__BackupStep *step,
     if (step->action != ACTION(ACTIVATE) || step->state != STATE(DONE))
         return false;
     if (s->item->type == ITEM(DUMP))
-        return known || is_still_claimed(store, step, s->item->name);
+        return is_still_claimed(store, step, s->item->name);
     if (step->snapshot->item->type != s->item->type)
         return false;
     return strcmp(step->copy_id, s->source) == 0 || is_same_place(step, upload);
@@ -89,7 +88,7 @@ Skep__BackupSnapshot *backup_last_restored(struct arena *a, const struct store *
 
             if ((last == NULL || run->meta->version > last->meta->version) &&
                 (only_id == NULL || strcmp(id, only_id) == 0) &&
-                has_brought(s, run->steps[i], upload, only_id != NULL)) {
+                has_brought(s, run->steps[i], upload)) {
                 last = run;
                 found = run->steps[i];
                 found_id = id;

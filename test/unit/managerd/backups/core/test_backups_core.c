@@ -530,39 +530,6 @@ TEST_LOOP(the_dump_of_a_restored_volume_continues_after_down_and_up, 0, 2)
     ck_assert_int_eq(item("dumps/pg")->record->former != NULL, _i == 1);
 }
 
-static const char *dump_identity(const struct sim_snapshot *manifest)
-{
-    const Skep__BackupManifest *m = manifest->stored.manifest;
-    const char *identity = "";
-
-    for (size_t i = 0; i < m->n_snapshots; i++) {
-        if (m->snapshots[i]->item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
-            identity = m->snapshots[i]->identity;
-    }
-    ck_assert_str_ne(identity, "");
-    return identity;
-}
-
-TEST(a_restored_services_dump_continues_although_the_service_goes_during_the_backup)
-{
-    create("pg", DATA "tables backup.dump=pg_dump");
-    ck_assert_str_eq(run(""), "");
-    const char *first = dump_identity(b.own.manifests);
-
-    ck_assert_int_eq(sim_backups_restore(&b, "tables"), 0);
-    (void)finish();
-    run_ms(5000);
-    b.failing_for_now = OF(COMPLETE); /* its next attempt describes the manifest anew */
-    request("");
-    for (unsigned ms = 0; STARTED(COMPLETE) == 1 && ms < 60000; ms += 100)
-        run_ms(100);
-    ck_assert_int_eq(world_service_remove(w, "pg"), 0);
-    run_ms(1500);
-    b.failing_for_now = 0;
-    ck_assert_str_eq(finish(), "");
-    ck_assert_str_eq(dump_identity(b.own.manifests), first);
-}
-
 TEST(a_cancel_ends_the_wait_for_a_node_that_was_replacing_data)
 {
     (void)run("");
