@@ -357,11 +357,11 @@ static Skep__MirrorStatus__Disk disk_of(const struct side_facts *f)
 {
     if (!f->has_files || side_has_failed(f))
         return SKEP__MIRROR_STATUS__DISK__ABSENT;
-    /* A catch-up may have begun or ended unreported, and a stale side may never be attached again,
-     * as when it is replaced or its managers are restored. */
-    const enum drbd_disk disk = !f->drbd.exists && f->stored != NULL && is_stale(f->stored->own)
-                                    ? f->detached_disk
-                                    : f->drbd.disk;
+    /* A catch-up may have begun or ended unreported, and a stale side is not attached again once it
+     * is replaced, or while restored managers send no assignment. */
+    const bool stays_down = !f->drbd.exists && f->stored != NULL && is_stale(f->stored->own) &&
+                            (is_former(f->stored) || f->given == NULL);
+    const enum drbd_disk disk = stays_down ? f->detached_disk : f->drbd.disk;
 
     if (disk >= DRBD_CONSISTENT)
         return SKEP__MIRROR_STATUS__DISK__WHOLE;

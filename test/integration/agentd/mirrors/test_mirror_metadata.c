@@ -4,6 +4,10 @@
 #include "agentd/mirrors/internal.h"
 #include "test/lib/unit.h"
 
+static const char script[] =
+    "md() { PATH=/usr/sbin:/sbin drbdmeta --force - v08 meta flex-external \"$@\"; }; "
+    "cd $0; : >data; truncate -s 2M meta; md create-md; eval \"$1\"";
+
 static const struct {
     const char *change; /* the fields after the four UUIDs begin with consistent and up to date */
     enum drbd_disk disk;
@@ -23,10 +27,7 @@ TEST_LOOP(the_metadata_says_whether_a_disk_is_whole, 0, ARRAY_LEN(cases))
     SKIP_UNLESS(access("/usr/sbin/drbdmeta", X_OK) == 0 || access("/sbin/drbdmeta", X_OK) == 0,
                 "it needs drbd-utils");
     ck_assert_ptr_nonnull(mkdtemp(folder));
-    int rc = RUN(&w, &w.err, "sh", "-ec",
-                 "md() { PATH=/usr/sbin:/sbin drbdmeta --force - v08 meta flex-external \"$@\"; }; "
-                 "cd $0; : >data; truncate -s 2M meta; md create-md; eval \"$1\"",
-                 folder, cases[_i].change);
+    int rc = RUN(&w, &w.err, "sh", "-ec", script, folder, cases[_i].change);
     const struct found found = files_find(folder, "");
 
     ck_assert_int_eq(RUN(&w, NULL, "rm", "-r", folder), 0);

@@ -177,6 +177,11 @@ TEST(only_a_stale_side_reports_what_its_metadata_says)
     ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__UNKNOWN);
     own.state = S;
     stored.active = false;
+    confirm();
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__UNKNOWN); /* its attach may fail */
+    f.given = NULL;
+    ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__WHOLE);
+    f.given = &given;
     stored.peer = NULL;
     confirm();
     ck_assert_int_eq(status().disk, SKEP__MIRROR_STATUS__DISK__WHOLE);
