@@ -2,6 +2,8 @@
 #ifndef SKEP_COMMON_MODEL_RESTORE_RUN_H
 #define SKEP_COMMON_MODEL_RESTORE_RUN_H
 
+#include <stdbool.h>
+
 #include "proto/objects.pb-c.h"
 
 /* Tells whether the run has begun to replace data. A cancel no longer keeps it from that. */

@@ -324,22 +324,35 @@ static bool is_within_reach(const struct import *im, const struct import_service
     return text_list_has(it->service_ids, it->service_count, s->former->id);
 }
 
-/* The state can be from a later backup than the data that a migration has changed. */
+/* A volume that another stack still uses keeps its present data. */
+static bool is_fetched(const struct import *im, const struct backup_item *it)
+{
+    for (size_t i = 0; i < im->part_count; i++) {
+        if (strcmp(im->parts[i].snapshot->item->path, it->item->path) == 0)
+            return true;
+    }
+    return it->item->type == SKEP__BACKUP_ITEM__TYPE__FOLDER; /* their parts are added later */
+}
+
+/* The state can be from a later backup than the data that a migration has changed. A snapshot has
+ * the time at which its backup began, so it may have the change all the same. */
 static bool has_lost_its_work(struct import *im, const struct import_service *s,
                               const Skep__Task *t)
 {
-    for (const struct backup_item *it = im->items.items; it < im->items.items + im->items.count;
-         it++) {
-        if (!backup_item_is_files(it->item) || it->item->disposable || !is_within_reach(im, s, it))
+    for (const struct backup_item *it = im->items.items;
+         !im->only_data && it < im->items.items + im->items.count; it++) {
+        if (it->item->disposable || !is_within_reach(im, s, it) || !is_fetched(im, it))
             continue;
         const Skep__BackupSnapshot *data = import_part_of(im, it).snapshot;
 
-        if (data->id[0] != '\0' && data->taken_at < t->status->applied_at &&
-            way_back_is_awaited(im->former, s->spec)) {
-            import_note(im, "service %s runs again, because the data of %s is from before its run",
-                        s->spec->annotations->name, it->item->name);
-            return true;
-        }
+        if (!backup_item_is_files(it->item) || data->id[0] == '\0' ||
+            data->taken_at >= t->status->applied_at)
+            continue;
+        if (!way_back_is_awaited(im->former, s->spec))
+            return false;
+        import_note(im, "service %s runs again, because the data of %s may be from before its run",
+                    s->spec->annotations->name, it->item->name);
+        return true;
     }
     return false;
 }

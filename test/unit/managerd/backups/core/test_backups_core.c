@@ -7,6 +7,7 @@
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
 #include "test/lib/disks_rig.h"
+#include "test/lib/status_text.h"
 #include "test/sim/cluster_backups.h"
 
 #define HOUR_NS (3600 * TEXT_NS_PER_S)
@@ -530,15 +531,25 @@ TEST_LOOP(the_dump_of_a_restored_volume_continues_after_down_and_up, 0, 2)
     ck_assert_int_eq(item("dumps/pg")->record->former != NULL, _i == 1);
 }
 
+static void restore_says(const char *text, Skep__Problem__Severity severity)
+{
+    const Skep__Problem *p = status_problem(&b.arena, w->store, w->wall_ns, "restore-running");
+
+    contains(p->explanation, text);
+    ck_assert_int_eq(p->severity, severity);
+}
+
 TEST(a_cancel_ends_the_wait_for_a_node_that_was_replacing_data)
 {
     (void)run("");
     b.hanging = OF(ACTIVATE);
     ck_assert_int_eq(sim_backups_restore(&b, "data"), 0);
+    restore_says("would end that", SKEP__PROBLEM__SEVERITY__NOTICE);
     run_ms(20000);
-    ck_assert_uint_eq(STARTED(ACTIVATE), 1);
+    restore_says("completes that even if it is cancelled", SKEP__PROBLEM__SEVERITY__NOTICE);
     lose("n0");
     run_ms(120000);
+    restore_says("for node n0, which is down", SKEP__PROBLEM__SEVERITY__WARNING);
     request(arena_printf(&b.arena, "cancel_id=%s", sim_backups_open(&b)->id));
     run_ms(2000);
     ck_assert_ptr_null(sim_backups_open(&b));

@@ -496,28 +496,6 @@ TEST(a_failed_repository_does_not_end_the_problem_of_a_volume)
     expect(1, "backup-failed:default", "");
 }
 
-#define REPLACING RESTORE "steps[0].action=ACTIVATE steps[0].state=RUNNING steps[0].started_at=1h "
-static const struct {
-    const char *run, *node, *says;
-} running_restores[] = {
-    { RESTORE, "", "would end that" },
-    { REPLACING "steps[0].node_id=n2", "", "completes that even if it is cancelled" },
-    { REPLACING "steps[0].node_id=n2", DOWN, "for node m2, which is down" },
-    { REPLACING "steps[0].node_id=n2 cancelled=true", DOWN, "give up on node m2" },
-};
-
-TEST_LOOP(a_restore_says_what_a_cancel_would_do, 0, ARRAY_LEN(running_restores))
-{
-    const Skep__Problem *found = NULL;
-
-    build(&(struct row){ .run = running_restores[_i].run, .node = running_restores[_i].node });
-    check_at(NOW_NS);
-    for (size_t i = 0; i < p.list->n_open; i++)
-        found = strcmp(p.list->open[i]->code, "restore-running") == 0 ? p.list->open[i] : found;
-    ck_assert(found != NULL && strstr(found->explanation, running_restores[_i].says) != NULL &&
-              (found->severity == SKEP__PROBLEM__SEVERITY__WARNING) == (_i >= 2));
-}
-
 TEST(a_repeated_restore_ends_the_problem)
 {
     build(&(struct row){ .run = RESTORE "error=oops ended_at=999h30m",
