@@ -76,7 +76,11 @@ static const struct flag table[] = {
       .choices = "all|cluster" },
     { .name = "keep-images",
       .kind = FLAG_BOOL,
-      .help = "Do not remove images that agentd pulled when disk space is low" },
+      .help = "Do not remove unused images, even when disk space is low" },
+    { .name = "prune-builds",
+      .kind = FLAG_BOOL,
+      .help = "Remove unused versions of the images that were built in the cluster or pushed into "
+              "it, also when there is enough disk space" },
     { .name = "keep-logs",
       .kind = FLAG_BYTES,
       .default_text = "2GiB",
@@ -288,6 +292,7 @@ static int settings_take(struct settings *s, const struct flags *f, struct err *
     s->agent.forecast_hour_ms =
         (uint32_t)MIN(MAX(flags_duration(f, "forecast-hour") / 1000000, 1000), 3600 * 1000);
     s->agent.keep_images = flags_bool(f, "keep-images");
+    s->agent.prune_builds = flags_bool(f, "prune-builds");
     s->agent.allow_engine_access = flags_bool(f, "allow-engine-access");
     if (log_level_parse(flags_string(f, "log-level"), &s->level) < 0)
         return flags_locate(f, "log-level", 0,

@@ -30,6 +30,7 @@ struct agent_options {         /* strings are borrowed for the life of the agent
     uint64_t kept_log_bytes;
     uint32_t forecast_hour_ms; /* tests shorten the hour of forecasts; 0 = a real one */
     bool keep_images;          /* also when the disk is short of space */
+    bool prune_builds;         /* also when it has room */
     bool share_cluster_images_only;
     uint32_t ping_ms;       /* how often, and how long the engine may take to answer; 0 = 5000 */
     struct ip data_path;    /* family 0: as the managers see this node */

@@ -28,7 +28,7 @@ struct waiter {
     const struct deployment *d;
     struct ctl *c;
     const Skep__Release *release; /* NULL: the deployment is part of none */
-    uint64_t number;              /* of its revision when it was first seen; 0: not yet */
+    uint64_t number;              /* of its revision when it was last seen; 0: not yet */
     bool told, start_failed;
     uint64_t deadline_ms; /* the caller's */
     uint64_t watched_ms;  /* when the watch was last not suspended */

@@ -14,6 +14,7 @@ from statistics import median_low
 PATIENCE_S = 8  # of a visitor
 PROXY_WAIT_S = 15  # for which the proxy lets a request wait for the next task
 SILENCE_S = 30
+LONG_LIFE = 60  # steps, from which growth is judged
 WAITS = re.compile('wait|watching|starting|stopping|copying|pulling|building(?!.* done)|updating', re.IGNORECASE)
 READS = {'ls', 'ps', 'logs', 'why', 'inspect', 'check', 'status', 'history', 'diff', 'what-if', 'info', 'events'}
 # A careful team declines advice that gives up data or a host.
@@ -328,9 +329,9 @@ def keeps_growing(name: str, values: list[int]) -> str | None:
     """Judges one size after each step of a long life. Its medians hide the peaks of single steps, and restarts."""
     if name in LIMITS:
         return f'{name}: {max(values)}, above the limit of {LIMITS[name]}' if max(values) > LIMITS[name] else None
-    third = len(values) // 3
-    if third < 20:
+    if len(values) < LONG_LIFE:
         return None
+    third = len(values) // 3
     first, second, last = (median_low(values[at:at + third]) for at in (0, third, 2 * third))
     if all(later > max(1.1 * earlier, earlier + 3) for earlier, later in ((first, second), (second, last))):
         return f'{name}: {first}, {second} and {last} in the thirds of {len(values)} steps'

@@ -336,6 +336,9 @@ class Life(Steps):
         self.must('cluster', 'update', '--floating-address', FLOATING)
         # A manager keeps its log in memory until a snapshot, so the default of 10 000 entries could look like growth.
         self.must('swarm', 'update', '--snapshot-interval', '500')
+        # So could the five tasks of each replica's history, which take a database a hundred steps to reach.
+        if len(self.script.steps) >= judge.LONG_LIFE:
+            self.must('swarm', 'update', '--task-history-limit', '2')
         self.must('backup', 'configure', '--repository', self.folder / 'backups', '--schedule', 'off')
         if (result := self.deploy(self.main, '--build')).status != 0:
             raise Stuck(f'the first deployment has failed: {result.last_line}')

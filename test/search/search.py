@@ -55,6 +55,8 @@ def play(script, options, out, programs=None):
     print(f'Playing {len(script.steps)} steps; see {os.path.relpath(out)}/transcript.txt', flush=True)
     (out / 'script.txt').write_text(str(script))
     lab = Lab(programs or options.programs, build_images(app))
+    if 'released' not in script.traits:
+        lab.env['LAB_AGENTD_CONF'] = 'prune-builds true'
     # The hosts share /tmp, and virtual machines also /srv, which their daemons may write to.
     with tempfile.TemporaryDirectory(prefix='skep-search-', dir='/srv' if lab.has_mirror else '/tmp') as folder, \
             open(out / 'transcript.txt', 'w', buffering=1) as transcript:

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/model/image_name.h"
 
 /* ---- disks ---- */
 
@@ -149,6 +150,22 @@ void owned_note_pull(struct owned *o, const struct owned_pull *p)
         owned_forget(o, p->id);
     else if (known != NULL || p->downloaded)
         owned_add(o, p->id, p->names, p->ended_ms);
+}
+
+bool image_has_only_cluster_names(const char *names)
+{
+    for (struct name n = { names, 0 }; next_name(&n);) {
+        if (strncmp(n.text, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) != 0)
+            return false;
+    }
+    return names[0] != '\0';
+}
+
+void owned_note_listed(struct owned *o, const char *id, const char *names, uint64_t now_ms)
+{
+    /* In a full list each new image would displace another, and all would stay fresh for ever. */
+    if (o->count < OWNED_MAX && owned_find(o, id) == NULL && image_has_only_cluster_names(names))
+        owned_add(o, id, names, now_ms);
 }
 
 void owned_note_event(struct owned *o, const char *action, const char *subject, uint64_t now_ms)

@@ -60,6 +60,10 @@ struct engine_image {
     char *id, *names;
     bool needed; /* by a service, its rollback, or a task */
 };
+/* Tells whether an image has names, and all are those that Skep gives to the cluster's images. */
+bool image_has_only_cluster_names(const char *names);
+/* Takes such an image as the agent's own. A build that a later one has replaced is one. */
+void owned_note_listed(struct owned *o, const char *id, const char *names, uint64_t now_ms);
 /* Returns the image to remove next, or NULL. */
 const struct engine_image *owned_choose(const struct owned *o, const struct engine_image *images,
                                         size_t count, uint64_t now_ms);

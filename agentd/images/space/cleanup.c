@@ -1,7 +1,7 @@
 /* Removes one image: lists the engine's images, asks the leader which of the agent's own are
  * needed, and removes the oldest of the others. Never forces, so the engine keeps every image that
  * has a container or that another image is built on. Without an answer of the leader nothing is
- * removed. */
+ * removed. While the disk has room, only images of the cluster go. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "common/message.h"
 #include "proto/dispatcher.pb-c.h"
 
-enum { PAUSE_MS = 10 * 1000, LIST_BYTES_MAX = 32 << 20, ASK_MS = 5000 };
+enum { PAUSE_MS = 10 * 1000, PAUSES_WITH_ROOM = 6, LIST_BYTES_MAX = 32 << 20, ASK_MS = 5000 };
 
 static void finish(struct images *im, uint64_t pause_ms)
 {
@@ -24,7 +24,8 @@ static void finish(struct images *im, uint64_t pause_ms)
     im->listed_count = 0;
     im->call = NULL;
     im->cleaning = false;
-    im->clean_at_ms = loop_now_ms(im->ag->loop) + pause_ms;
+    im->cleaned_ms = loop_now_ms(im->ag->loop);
+    im->pause_ms = pause_ms;
 }
 
 static void on_removed(void *ctx, const struct engine_response *r)
@@ -33,7 +34,8 @@ static void on_removed(void *ctx, const struct engine_response *r)
     struct owned_image *own = owned_find(&im->owned, im->removing);
 
     if (r->status == 200)
-        log_info("image.removed", "id=%s reason=\"the disk is short of space\"", im->removing);
+        log_info("image.removed", "id=%s reason=\"%s\"", im->removing,
+                 im->state != DISK_OK ? "the disk is short of space" : "prune-builds is set");
     else
         log_debug("image.not_removed", "id=%s error=\"%s\"", im->removing, r->err.message);
     if (r->status != 200 && own != NULL)
@@ -44,7 +46,9 @@ static void on_removed(void *ctx, const struct engine_response *r)
 static void remove_image(struct images *im, const struct engine_image *image)
 {
     CLEANUP_FREE char *name = image_removal_name(image);
-    CLEANUP_FREE char *path = xasprintf("/images/%s?noprune=1", name);
+    /* The legacy builder leaves an image without a name for each step, and those have the data. */
+    CLEANUP_FREE char *path =
+        xasprintf("/images/%s?noprune=%d", name, !image_has_only_cluster_names(image->names));
     const struct engine_request q = { .method = "DELETE",
                                       .path = path,
                                       .deadline_ms = IMAGES_CALL_MS,
@@ -71,7 +75,9 @@ static void on_needed(void *ctx, int rc, const Skep__Response *response, const s
         log_debug("images.needed", "error=\"%s\" next=retry", err_message(e, rc));
     } else if (answer->n_needed == im->listed_count && !im->task_came) {
         for (size_t i = 0; i < im->listed_count; i++)
-            im->listed[i].needed = answer->needed[i];
+            im->listed[i].needed =
+                answer->needed[i] ||
+                (im->state == DISK_OK && !image_has_only_cluster_names(im->listed[i].names));
         chosen = owned_choose(&im->owned, im->listed, im->listed_count, loop_now_ms(im->ag->loop));
     }
     message_free(m);
@@ -99,6 +105,12 @@ static int ask_leader(struct images *im)
 
 static void take_list(struct images *im, const json_t *list)
 {
+    for (size_t k = 0; k < json_array_size(list); k++) {
+        CLEANUP_FREE char *names = tracking_names(json_array_get(list, k));
+
+        owned_note_listed(&im->owned, docker_json_str(json_array_get(list, k), "Id"), names,
+                          loop_now_ms(im->ag->loop));
+    }
     im->listed = xcalloc(im->owned.count + 1, sizeof(*im->listed));
     for (size_t i = im->owned.count; i-- > 0;) {
         const struct owned_image *own = &im->owned.images[i];
@@ -137,8 +149,9 @@ void cleanup_start(struct images *im, uint64_t now_ms)
                                       .body_bytes_max = LIST_BYTES_MAX,
                                       .done = on_listed,
                                       .ctx = im };
+    const uint64_t pause_ms = im->pause_ms * (im->state == DISK_OK ? PAUSES_WITH_ROOM : 1);
 
-    if (im->cleaning || now_ms < im->clean_at_ms || im->owned.count == 0)
+    if (im->cleaning || now_ms < im->cleaned_ms + pause_ms)
         return;
     im->began_ms = now_ms;
     im->call = engine_call_start(im->ag->engine, &q, NULL);

@@ -132,7 +132,7 @@ static void on_tick(void *ctx, uint64_t now_ms)
                measurement_result(im->measurement, &state, &folder, &im->disk)) {
         take_result(im, state, folder);
         measurement_free(TAKE_PTR(im->measurement));
-        if (state != DISK_OK && !im->ag->o.keep_images)
+        if ((state != DISK_OK || im->ag->o.prune_builds) && !im->ag->o.keep_images)
             cleanup_start(im, now_ms);
     }
     tracking_tick(im, now_ms);

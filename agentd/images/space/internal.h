@@ -33,7 +33,7 @@ struct images {
 
     /* cleanup.c */
     bool cleaning;
-    uint64_t clean_at_ms, began_ms;
+    uint64_t began_ms, cleaned_ms, pause_ms;
     bool task_came; /* since the leader was asked */
     struct engine_call *call;
     struct engine_image *listed;

@@ -77,6 +77,7 @@ host_define() {
     local dir=$LAB/hosts/$1
     mkdir -p "$dir/log" "$dir/stage" "$DATA/$1"/{docker,skep,etc-docker,etc-skep}
     chmod 0700 "$DATA/$1/skep"
+    [ -z "${LAB_AGENTD_CONF:-}" ] || echo "$LAB_AGENTD_CONF" >"$DATA/$1/etc-skep/agentd.conf"
     echo "$2" >"$dir/role"
     echo "$3" >"$dir/addr"
     echo "$4" >"$dir/daemons"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agentd/engine/docker/image.h"
+#include "common/mem.h"
 #include "managerd/tasks/core/dispatcher/images.h"
 #include "test/lib/fixture.h"
 #include "test/lib/unit.h"
@@ -109,6 +110,44 @@ TEST(the_oldest_unneeded_image_goes_first)
     images[1].names = names;
     owned_find(&o, "old")->refused_ms = LATER_MS;
     ck_assert_ptr_null(owned_choose(&o, images, 3, LATER_MS));
+    owned_deinit(&o);
+}
+
+static const struct {
+    const char *names;
+    bool want_own;
+} listed[] = {
+    { "skep.internal/web:1", true },
+    { "skep.internal/web:1 skep.internal/worker:1 skep.internal/web@d", true },
+    { "skep.internal/web:1 web:latest", false },
+    { "skep.internal/web:1 example.com/web@d", false },
+    { "skep.internal.example.com/web:1", false },
+    { "", false },
+};
+
+TEST_LOOP(a_build_is_the_agents_own_once_it_has_lost_its_other_names, 0, ARRAY_LEN(listed))
+{
+    struct owned o = { .count = 0 };
+    const struct engine_image image = { (char *)"x", (char *)listed[_i].names, false };
+
+    owned_note_listed(&o, image.id, image.names, PULLED_MS);
+    ck_assert_ptr_null(owned_choose(&o, &image, 1, LATER_MS - 1));
+    owned_note_listed(&o, image.id, image.names, LATER_MS);
+    ck_assert_int_eq(owned_choose(&o, &image, 1, LATER_MS) != NULL, listed[_i].want_own);
+    owned_deinit(&o);
+}
+
+TEST(more_builds_than_the_list_holds_do_not_keep_each_other_fresh)
+{
+    struct owned o = { .count = 0 };
+    const struct engine_image first = { (char *)"0", (char *)"skep.internal/web:1", false };
+
+    for (int i = 0; i < 2 * (OWNED_MAX + 1); i++) {
+        CLEANUP_FREE char *id = xasprintf("%d", i % (OWNED_MAX + 1));
+
+        owned_note_listed(&o, id, first.names, i <= OWNED_MAX ? PULLED_MS : LATER_MS);
+    }
+    ck_assert_ptr_eq(owned_choose(&o, &first, 1, LATER_MS), &first);
     owned_deinit(&o);
 }
 
