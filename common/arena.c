@@ -135,12 +135,15 @@ char *arena_strdup(struct arena *a, const char *s)
 
 char *arena_printf(struct arena *a, const char *format, ...)
 {
+    char first[256]; /* most texts fit, and so are formatted only once */
     va_list args;
     va_start(args, format);
-    int size = vsnprintf(NULL, 0, format, args);
+    int size = vsnprintf(first, sizeof(first), format, args);
     va_end(args);
 
     ASSERT(size >= 0);
+    if ((size_t)size < sizeof(first))
+        return arena_dup(a, first, (size_t)size + 1);
     char *text = arena_alloc(a, (size_t)size + 1);
     va_start(args, format);
     (void)vsnprintf(text, (size_t)size + 1, format, args);

@@ -80,6 +80,18 @@ static bool has_length(ProtobufCType type)
     return type > PROTOBUF_C_TYPE_ENUM;
 }
 
+/* Tells whether a field has nothing to measure or copy. Most fields of a spec are like that. */
+static inline bool is_absent(const ProtobufCMessage *m, const ProtobufCFieldDescriptor *f)
+{
+    if (f->label == PROTOBUF_C_LABEL_REPEATED)
+        return repeated_count(m, f) == 0 && *(const void *const *)member(m, f) == NULL;
+    if ((f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
+        return !chosen(m, f);
+    if (f->type == PROTOBUF_C_TYPE_STRING)
+        return *(const char *const *)member(m, f) == protobuf_c_empty_string;
+    return f->type == PROTOBUF_C_TYPE_MESSAGE && *(const void *const *)member(m, f) == NULL;
+}
+
 /* ---- measuring ---- */
 
 /* Packed size of a number without its tag. */
@@ -194,9 +206,11 @@ static void measure(const ProtobufCMessage *m, struct message_size *sum)
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
 
+        if (is_absent(m, f))
+            continue;
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
             measure_repeated(m, f, sum);
-        } else if (chosen(m, f)) {
+        } else {
             bool oneof = (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
 
             if (has_length(f->type))
@@ -308,9 +322,11 @@ static ProtobufCMessage *copy(struct cursor *c, const ProtobufCMessage *m)
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
 
+        if (is_absent(to, f))
+            continue;
         if (f->label == PROTOBUF_C_LABEL_REPEATED)
             copy_repeated(c, to, f);
-        else if (has_length(f->type) && chosen(to, f))
+        else if (has_length(f->type))
             copy_element(c, f->type, (uint8_t *)to + f->offset,
                          (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0);
     }

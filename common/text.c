@@ -624,9 +624,9 @@ int text_compare_natural(const char *a, const char *b)
 
 void text_format_hex(char *mem, const uint8_t *bytes, size_t size)
 {
-    mem[0] = '\0';
-    for (size_t i = 0; i < size; i++)
-        (void)snprintf(mem + 2 * i, 3, "%02x", bytes[i]);
+    for (size_t i = 0; i < 2 * size; i++)
+        mem[i] = "0123456789abcdef"[i % 2 == 0 ? bytes[i / 2] >> 4 : bytes[i / 2] & 15];
+    mem[2 * size] = '\0';
 }
 
 size_t text_prefix(const char *s, size_t width)

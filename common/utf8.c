@@ -141,7 +141,8 @@ void utf8_clean(char *text)
 
 char *utf8_clean_head(struct arena *a, const char *text, size_t size_max)
 {
-    char *copy = arena_printf(a, "%.*s", (int)utf8_head(text, size_max), text);
+    const size_t size = utf8_head(text, size_max);
+    char *copy = memcpy(arena_alloc(a, size + 1), text, size);
 
     utf8_clean(copy);
     return copy;

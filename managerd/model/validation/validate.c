@@ -245,9 +245,8 @@ static int check_port_bytes(const Skep__ServiceSpec *spec, struct err *e)
                    spec->endpoint->n_ports);
 }
 
-static int check_endpoint(const Skep__ServiceSpec *spec, struct err *e)
+static int check_ports(const Skep__EndpointSpec *endpoint, struct err *e)
 {
-    const Skep__EndpointSpec *endpoint = spec->endpoint;
     struct port_set seen = { 0 };
     size_t repeated = 0;
     int rc = validate_count("endpoint.ports", endpoint->n_ports, PORTS_MAX, e);
@@ -268,6 +267,13 @@ static int check_endpoint(const Skep__ServiceSpec *spec, struct err *e)
                              p->published_port);
         }
     }
+    return rc;
+}
+
+static int check_endpoint(const Skep__ServiceSpec *spec, struct err *e)
+{
+    int rc = spec->endpoint->n_ports > 0 ? check_ports(spec->endpoint, e) : 0; /* a set is large */
+
     return rc == 0 ? check_port_bytes(spec, e) : rc;
 }
 

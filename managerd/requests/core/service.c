@@ -400,14 +400,16 @@ static void keep_previous(const struct control_env *env, const Skep__Service *ol
  * one that a rollback returns to. A service has room for two specs of the largest size. */
 static void keep_replaced(const Skep__Service *old, Skep__Service *service)
 {
+    service->replaced_spec = NULL;
+    if (service->previous_spec == old->spec)
+        return;
     size_t size =
         message_measure(&old->spec->base).packed + message_measure(&service->spec->base).packed;
 
     if (service->previous_spec != NULL)
         size += message_measure(&service->previous_spec->base).packed;
-    bool fits = size <= 2 * (size_t)VALIDATE_SPEC_BYTES_MAX;
-
-    service->replaced_spec = service->previous_spec != old->spec && fits ? old->spec : NULL;
+    if (size <= 2 * (size_t)VALIDATE_SPEC_BYTES_MAX)
+        service->replaced_spec = old->spec;
 }
 
 /* Sets the counters that decide what a Compose project's new tasks inherit. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/message.h"
 #include "common/text.h"
 
 #define DAY_NS (TEXT_NS_PER_S * 24 * 3600)
@@ -49,7 +50,7 @@ static bool has_expired(struct pool *p, const Skep__TimelineEntry *e)
 
 static bool take_room(struct pool *p, const Skep__TimelineEntry *e)
 {
-    size_t bytes = protobuf_c_message_get_packed_size(&e->base);
+    size_t bytes = message_measure(&e->base).packed;
 
     if (p->count == 0 || p->bytes < bytes)
         return false;
