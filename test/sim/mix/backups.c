@@ -2,6 +2,7 @@
  * ends, and the schedule backs up every volume. */
 #include "common/text_list.h"
 #include "managerd/model/restores.h"
+#include "managerd/store/each.h"
 #include "managerd/model/volume_use.h"
 #include "managerd/volumes/core/plan.h"
 #include "test/sim/mix/life.h"
@@ -57,6 +58,15 @@ void mix_backups_calm(struct life *l)
     await_runs(l);
 }
 
+static bool has_move(const struct store *s)
+{
+    EACH_OBJECT (Skep__Volume, v, s, SKEP__KIND__KIND_VOLUME) {
+        if (volume_moving(v) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* If a restore has replaced only a part, the services refuse to start, and the manual says "Run the
  * restore again" (docs/reference/restores.md). Any of its volumes takes the others along. */
 void mix_backups_repeat_restore(struct life *l, const Skep__Service *service)
@@ -67,6 +77,9 @@ void mix_backups_repeat_restore(struct life *l, const Skep__Service *service)
         return;
     const char *name = arena_strdup(&l->arena, run->steps[0]->snapshot->item->name);
 
+    /* The refusal of a restore during a move tells the operator to wait. */
+    for (uint64_t ms = 0; has_move(l->world.store) && ms < RUN_MS_MAX; ms += 100)
+        world_run_ms(&l->world, 100);
     life_tell(l, "backup restore %s, again", name);
     if (sim_backups_restore(&l->backups, name) < 0)
         life_break(l, "K7: a restore cannot be repeated: %s", l->world.e.message);

@@ -689,6 +689,11 @@ TEST(restored_managers_adopt_a_leftover_disk_from_a_snapshot)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10030993381180095), NULL).broken, "");
 }
 
+TEST(a_restore_can_be_repeated_after_the_move_that_has_refused_it)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10044957307434984), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
