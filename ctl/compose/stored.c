@@ -370,15 +370,16 @@ static void tell_how_to_rename(const struct storage *st, const struct stored *s,
                                const struct folder_sent *old, const Skep__Volume *v)
 {
     bool is_file = strstr(old->volume, FOLDER_VOLUME_OF_FILE) != NULL;
+    const char *volume = folder_volume_name(arena_of(st), st->p->name, s->key, is_file);
 
     /* If the former path is still mounted, the new one replaces only a part or a reader of it. */
     if (holder_of(st, old->key) == NULL)
         (void)fprintf(st->p->ctl->err,
                       "To give %s the data of %s, run:\n  ctl compose stop\n  ctl backup export %s "
-                      "- | ctl backup import %s - --node %s\n",
-                      s->key, old->key, old->volume,
-                      folder_volume_name(arena_of(st), st->p->name, s->key, is_file),
-                      v->holder->hostname);
+                      "- | ctl backup import %s - --node %s\nThen repeat this command, in a "
+                      "protected project's script with --yes. If the next backup warns of other "
+                      "data, run 'ctl backup accept %s'.\n",
+                      s->key, old->key, old->volume, volume, v->holder->hostname, volume);
 }
 
 /* A checkout has at most the first state of what a service has written since. */

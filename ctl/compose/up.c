@@ -324,7 +324,9 @@ static int send_service(struct up *u, Skep__ServiceSpec *spec, Skep__Service **n
     /* In a dry run the managers have not filled in the spec, so it always seems changed. */
     if (there == NULL || (!client_is_dry(c->client) && !specs_agree(there->spec, (*now)->spec)))
         strings_add(&c->arena, &u->replaced, spec->annotations->name);
-    else if (completed && !client_is_dry(c->client) && !u->one_off)
+    /* The same spec is sent again if its update has failed, and then it does run. */
+    else if (completed && !client_is_dry(c->client) && !u->one_off &&
+             (*now)->meta->spec_version == there->meta->spec_version)
         (void)fprintf(
             heading_note(c),
             "%s has completed before, and does not run again; 'ctl compose up %s' runs it\n",

@@ -66,6 +66,8 @@ void backup_record_former(struct backup_pass *p, const Skep__BackupSnapshot *sna
                (record->former == NULL || record->former->size_bytes < former->size_bytes)) {
         record->former = backup_former_of(p->arena, former);
         record->former->source = former->source;
+        if (former->item != NULL && strcmp(former->item->name, snapshot->item->name) != 0)
+            record->former->item = former->item;
     }
     /* The source tells that the data is back, unless the data was lost within that source. */
     if (record->former != NULL && strcmp(record->former->source, snapshot->source) == 0)

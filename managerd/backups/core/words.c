@@ -71,6 +71,9 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
         way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
                            former->run_id);
+    else if (former->item != NULL) /* it has another name, by which alone a restore finds it */
+        way = arena_printf(a, "It is of %s: mount that again, and restore it if it is gone",
+                           quoted(a, former->item->name));
     else
         way =
             arena_printf(a, "Bring it back with 'ctl backup restore --volume %s --at %.12s'%s",

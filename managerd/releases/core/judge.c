@@ -203,14 +203,18 @@ static void resume(const struct release_look *l)
 static void leave_failed(const struct release_look *l, struct store_tx *tx)
 {
     Skep__Release *r = l->release;
+    /* Only a rollback shows that the former version fails. It may have been merely stopped. */
+    const char *why = r->rollback == ROLLBACK(UNDONE) ? "the former version failed too"
+                      : r->repairs                    ? "the site was already failing or stopped"
+                                                      : "the service did not work before either";
 
     r->state = RELEASE(FAILED);
-    release_note(l, "It is not taken back, because the former version failed too.");
+    release_note(l, arena_printf(l->arena, "It is not taken back, because %s.", why));
     EACH_MEMBER (m, l) {
         if (m->changed && m->former != NULL && !m->runs_once && !store_tx_full(tx) &&
             service_update_state(m->service) == SKEP__UPDATE_STATUS__STATE__COMPLETED &&
             (r->n_failed_routes > 0 || release_member_failure(l, m, 0) != NULL))
-            release_pause(l, m, "the former version failed too", tx);
+            release_pause(l, m, why, tx);
     }
 }
 

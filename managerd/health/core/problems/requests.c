@@ -7,6 +7,7 @@
 #include "common/model/compose_rules.h"
 #include "common/model/host_check.h"
 #include "common/model/reason.h"
+#include "common/model/requests.h"
 #include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
 #include "managerd/https/core/traffic/findings.h"
@@ -112,21 +113,36 @@ static struct clue clue_in(const struct scan *s, const Skep__Service *service)
     return (struct clue){ 0 };
 }
 
-/* A paused update may be weeks old. Only the judge knows whether it makes this route fail. */
+static bool gets_requests(const struct store *s, const Skep__Service *service)
+{
+    bool gets = service_gets_requests(service->spec, NULL);
+    struct store_iter it;
+
+    for (const Skep__Task *t = store_service_tasks(s, service->id, &it); t != NULL && !gets;
+         t = store_iter_next(&it))
+        gets = service_gets_requests(service->spec, t);
+    return gets;
+}
+
+/* A paused update may be weeks old. Only the judge knows whether it makes this route fail, but that
+ * pauses all services of a release, also a worker that no request reaches. */
 static struct clue clue_in_updates(const struct search *c, const char *route)
 {
     struct clue clue = { 0 };
+    int best = -1;
 
-    for (size_t i = c->count; i-- > 0 && !clue.judged;) {
+    for (size_t i = c->count; i-- > 0;) {
         const Skep__Service *service = c->services[i];
         const Skep__Problem *p = scan_open(c->s, PROBLEM_UPDATE_FAILED, service->id);
         const Skep__Project *project = protected_service(c->s->store, service->spec);
         const Skep__Release *r = project != NULL ? project->release : NULL;
         bool judged = r != NULL && service->meta->spec_version > r->since_version &&
                       text_list_has(r->failed_routes, r->n_failed_routes, route);
+        const int rank = p == NULL ? -1 : 2 * judged + gets_requests(c->s->store, service);
 
-        if (p != NULL && (judged || clue.object == NULL))
+        if (p != NULL && rank > best)
             clue = (struct clue){ &service->base, p->summary, judged };
+        best = MAX(best, rank);
     }
     return clue;
 }

@@ -3,6 +3,7 @@
 #include "common/text.h"
 #include "common/text_list.h"
 #include "managerd/backups/core/items.h"
+#include "managerd/backups/core/words.h"
 #include "managerd/model/anonymous.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/restores.h"
@@ -529,6 +530,20 @@ TEST_LOOP(the_dump_of_a_restored_volume_continues_after_down_and_up, 0, 2)
     run_ms(5000);
     ck_assert_str_eq(run(""), "");
     ck_assert_int_eq(item("dumps/pg")->record->former != NULL, _i == 1);
+}
+
+/* A restore under the new name would be refused. */
+TEST(the_warning_of_a_renamed_volume_names_the_former_one)
+{
+    create("pg", DATA "tables");
+    ck_assert_str_eq(run(""), "");
+    ck_assert_int_eq(world_service_remove(w, "pg"), 0);
+    run_ms(5000);
+    create("pg", DATA "new");
+    run_ms(5000);
+    ck_assert_str_eq(run(""), "");
+    contains(backup_change_advice(&b.arena, w->store, item("volumes/new")->record),
+             "It is of tables: mount that again");
 }
 
 static void restore_says(const char *text, Skep__Problem__Severity severity)

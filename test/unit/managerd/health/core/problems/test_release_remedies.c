@@ -208,6 +208,21 @@ TEST(the_front_has_the_rollback_of_the_release_that_broke_its_route)
     advises("web", "requests-failing", cause->command);
 }
 
+TEST(a_worker_of_the_same_release_is_not_blamed_for_the_requests_of_a_stopped_site)
+{
+    deploy("db", "db:1", "");
+    deploy("worker", "worker:1", "");
+    deploy("web", "web:1", FRONT);
+    visit(60);
+    noise_percent = 100;
+    visit(60);
+    send("web", "web:2", FRONT);
+    send("worker", "worker:2", "");
+    ends_as(RELEASE(FAILED), "");
+    contains(problem("worker", "update-failed")->detail, "the site was already failing or stopped");
+    contains(problem("web", "requests-failing")->explanation, "Possible cause: web ");
+}
+
 TEST(a_pause_does_not_end_the_failures_of_an_idle_site)
 {
     noise_percent = 100;
