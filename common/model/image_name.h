@@ -11,6 +11,7 @@
 #include "common/arena.h"
 
 #define IMAGE_NAME_PREFIX "skep.internal/"
+#define IMAGE_NAME_OF_BUILDS IMAGE_NAME_PREFIX "build:" /* begins each temporary tag */
 /* A POST to this path and a reference, in an exchange, makes the agent fetch that image. */
 #define IMAGE_FETCH_PATH "/skep/images/fetch?image="
 /* Without a reference, the agent answers a deployer with a JSON object that has this member. */

@@ -28,18 +28,19 @@ check "the former container goes" lab docker m1 container prune -f
 check "a build is never deployed" builds 3-unused
 check "nor is one" builds 4-tagged
 check "to which somebody gives a name" lab docker m1 tag app mine
-check "nor is the latest" builds 5-latest
-same "with room, all stay" "1-former 2-serving 3-unused 4-tagged 5-latest" "$(versions)"
+check "nor is the one that is still listed" builds 5-listed
+check "nor the latest" builds 6-latest
+same "with room, all stay" "1-former 2-serving 3-unused 4-tagged 5-listed 6-latest" "$(versions)"
 
 check "no inodes are left" lab exec m1 mount -t tmpfs -o size=1m,nr_inodes=1 full $folder
-eventually 60 "only the build that nothing needs goes" has_versions "1-former 2-serving 4-tagged 5-latest"
+eventually 60 "only the build that nothing needs goes" has_versions "1-former 2-serving 4-tagged 5-listed 6-latest"
 check "make room" lab exec m1 umount $folder
 
-check "one more is built" builds 6-latest
+check "one more is built" builds 7-latest
 check "the agent gets the option" restart_with "prune-builds true"
-eventually 120 "the replaced build goes although there is room" has_versions "1-former 2-serving 4-tagged 6-latest"
+eventually 120 "the build that is no longer listed goes although there is room" has_versions "1-former 2-serving 4-tagged 6-latest 7-latest"
 check "a rollback" ctl stack rollback shop
 eventually 30 "finds its image" serves 1-former
 check "so does the next up" compose up -d
-eventually 30 "which has the latest build" serves 6-latest
+eventually 30 "which has the latest build" serves 7-latest
 finish

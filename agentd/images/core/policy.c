@@ -158,7 +158,8 @@ bool image_has_only_cluster_names(const char *names)
         if (strncmp(n.text, IMAGE_NAME_PREFIX, strlen(IMAGE_NAME_PREFIX)) != 0)
             return false;
     }
-    return names[0] != '\0';
+    /* A build has no record yet, so the leader would call it unneeded. */
+    return names[0] != '\0' && strstr(names, IMAGE_NAME_OF_BUILDS) == NULL;
 }
 
 void owned_note_listed(struct owned *o, const char *id, const char *names, uint64_t now_ms)
@@ -208,14 +209,20 @@ static bool may_go(const struct owned_image *own, const struct engine_image *ima
 const struct engine_image *owned_choose(const struct owned *o, const struct engine_image *images,
                                         size_t count, uint64_t now_ms)
 {
+    const struct engine_image *chosen = NULL;
+    uint64_t refused_ms = UINT64_MAX;
+
+    /* Images that the engine keeps refusing must not take all turns. */
     for (size_t i = 0; i < o->count; i++) {
-        for (size_t k = 0; k < count; k++) {
+        for (size_t k = 0; k < count && o->images[i].refused_ms < refused_ms; k++) {
             if (strcmp(images[k].id, o->images[i].id) == 0 &&
-                may_go(&o->images[i], &images[k], now_ms))
-                return &images[k];
+                may_go(&o->images[i], &images[k], now_ms)) {
+                chosen = &images[k];
+                refused_ms = o->images[i].refused_ms;
+            }
         }
     }
-    return NULL;
+    return chosen;
 }
 
 char *image_removal_name(const struct engine_image *image)

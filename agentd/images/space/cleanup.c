@@ -40,7 +40,7 @@ static void on_removed(void *ctx, const struct engine_response *r)
         log_debug("image.not_removed", "id=%s error=\"%s\"", im->removing, r->err.message);
     if (r->status != 200 && own != NULL)
         own->refused_ms = loop_now_ms(im->ag->loop);
-    finish(im, 0);
+    finish(im, r->status != 200 && im->state == DISK_OK ? PAUSE_MS : 0);
 }
 
 static void remove_image(struct images *im, const struct engine_image *image)

@@ -82,7 +82,8 @@ const char *planner_rename_advice(const struct planner *p, const Skep__BackupIte
 {
     for (size_t i = 0; item->type == ITEM(VOLUME) && i < p->range.count; i++) {
         const Skep__BackupItem *stored = p->range.snapshots[i]->item;
-        bool own = item->service[0] != '\0' && same(stored->service, item->service);
+        bool own = item->service[0] != '\0' && stored->target[0] != '\0' &&
+                   same(stored->service, item->service);
         bool alike = item->target[0] != '\0' && same(stored->target, item->target) &&
                      (same(stored->stack, item->stack) || same(key_of(stored), key_of(item)));
 

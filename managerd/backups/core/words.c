@@ -71,9 +71,12 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
         way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
                            former->run_id);
-    else if (former->item != NULL) /* it has another name, by which alone a restore finds it */
-        way = arena_printf(a, "It is of %s: mount that again, and restore it if it is gone",
-                           quoted(a, former->item->name));
+    /* A restore follows a rename by the path at which a service mounts the volume. */
+    else if (former->item != NULL && item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME &&
+             item->target[0] == '\0')
+        way = arena_printf(
+            a, "Bring it back with 'ctl backup restore --volume %s --as %s --at %.12s'",
+            backup_item_word(a, former->item), backup_item_word(a, item), former->run_id);
     else
         way =
             arena_printf(a, "Bring it back with 'ctl backup restore --volume %s --at %.12s'%s",

@@ -343,9 +343,9 @@ static bool migration_stays(const struct stack_rollback *b, const Skep__Service 
             return false;
     }
     if (b->subject->warning_count < CONTROL_WARNINGS_MAX)
-        b->subject->warnings[b->subject->warning_count++] = arena_printf(
-            b->env->arena, "service %s stays as it is, so that its former version does not run",
-            object_name(&now->base));
+        b->subject->warnings[b->subject->warning_count++] =
+            arena_printf(b->env->arena, "service %s stays as it is%s", object_name(&now->base),
+                         m != NULL ? ", so that its former version does not run" : "");
     return true;
 }
 

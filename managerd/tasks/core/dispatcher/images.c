@@ -46,7 +46,7 @@ static void add_spec(struct keys *k, const Skep__ServiceSpec *spec)
 }
 
 /* An image of the cluster cannot be pulled again, so it stays for every kept revision too, and a
- * current version stays on its keepers. */
+ * current version stays on its keepers. The first keeper keeps any version that has a record. */
 static void add_cluster_images(struct keys *k, const struct store *s, const char *node_id)
 {
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_REVISION); o != NULL;
@@ -55,7 +55,8 @@ static void add_cluster_images(struct keys *k, const struct store *s, const char
             add_spec(k, ((const Skep__Revision *)o)->spec);
     }
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if (image_is_kept_by(s, m, store_node(s, node_id)) && image_is_current(s, m))
+        if ((m->n_keepers > 0 && strcmp(m->keepers[0], node_id) == 0) ||
+            (image_is_kept_by(s, m, store_node(s, node_id)) && image_is_current(s, m)))
             k->list[k->count++] = key_of(k->arena, m->reference);
     }
 }

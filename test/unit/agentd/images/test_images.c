@@ -110,6 +110,9 @@ TEST(the_oldest_unneeded_image_goes_first)
     images[1].names = names;
     owned_find(&o, "old")->refused_ms = LATER_MS;
     ck_assert_ptr_null(owned_choose(&o, images, 3, LATER_MS));
+    ck_assert_ptr_eq(owned_choose(&o, images, 3, LATER_MS + OWNED_REFUSED_MS), &images[1]);
+    images[0].needed = false;
+    ck_assert_ptr_eq(owned_choose(&o, images, 3, LATER_MS + OWNED_REFUSED_MS), &images[0]);
     owned_deinit(&o);
 }
 
@@ -122,6 +125,7 @@ static const struct {
     { "skep.internal/web:1 web:latest", false },
     { "skep.internal/web:1 example.com/web@d", false },
     { "skep.internal.example.com/web:1", false },
+    { "skep.internal/build:1", false },
     { "", false },
 };
 

@@ -532,18 +532,20 @@ TEST_LOOP(the_dump_of_a_restored_volume_continues_after_down_and_up, 0, 2)
     ck_assert_int_eq(item("dumps/pg")->record->former != NULL, _i == 1);
 }
 
-/* A restore under the new name would be refused. */
-TEST(the_warning_of_a_renamed_volume_names_the_former_one)
+/* In the second case the service has left that volume behind too. */
+TEST_LOOP(the_warning_of_a_renamed_volume_names_a_restore_that_finds_its_data, 0, 2)
 {
-    create("pg", DATA "tables");
-    ck_assert_str_eq(run(""), "");
-    ck_assert_int_eq(world_service_remove(w, "pg"), 0);
-    run_ms(5000);
-    create("pg", DATA "new");
-    run_ms(5000);
-    ck_assert_str_eq(run(""), "");
-    contains(backup_change_advice(&b.arena, w->store, item("volumes/new")->record),
-             "It is of tables: mount that again");
+    static const char *const specs[] = { DATA "first", DATA "second", DATA "third" };
+
+    for (int i = 0; i < 2 + _i; i++) {
+        ck_assert_int_eq(i > 0 ? world_service_remove(w, "pg") : 0, 0);
+        run_ms(5000);
+        create("pg", specs[i]);
+        run_ms(5000);
+        ck_assert_str_eq(run(""), "");
+    }
+    contains(backup_change_advice(&b.arena, w->store, item("volumes/second")->record),
+             _i == 0 ? "--volume second@n0 --at" : "--volume first@n0 --as second@n0 --at");
 }
 
 static void restore_says(const char *text, Skep__Problem__Severity severity)

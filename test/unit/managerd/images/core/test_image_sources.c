@@ -182,7 +182,8 @@ TEST(the_last_version_is_current)
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_IMAGE), 2); /* V2 was dropped */
     ck_assert(is_needed(0, V3));
     ck_assert(!is_needed(1, V3));
-    ck_assert(!is_needed(0, V1));
+    ck_assert(is_needed(0, V1));
+    ck_assert(!is_needed(0, V2));
     ck_assert_uint_eq(prune(false), 1);
     ck_assert_uint_eq(prune(true), 0);
     ck_assert_int_eq(put(NGINX, 0), -ERR_INVALID);
