@@ -50,23 +50,28 @@ static const Skep__BackupGap *gap_for(const struct catalog_backup *b, const Skep
     return NULL;
 }
 
-/* Returns data of the item's service that the backup has, and that no service has now. */
+/* Returns data of the item's service that the backup has, and that no service has now. If the
+ * backup says where that service mounts anything, data without a target had been left behind by
+ * then. */
 static const Skep__BackupSnapshot *unplaced(const struct planner *p, const struct catalog_backup *b,
                                             const Skep__BackupItem *item)
 {
+    const Skep__BackupSnapshot *found = NULL;
+
     for (size_t i = 0; b != NULL && item->type == ITEM(VOLUME) && i < b->m.n_snapshots; i++) {
         const Skep__BackupItem *stored = b->m.snapshots[i]->item;
 
-        /* With a target, it would have been found as the item's own. */
-        if (stored->type != item->type || stored->target[0] != '\0' ||
-            !same(stored->service, item->service) || stored->slot != item->slot)
+        if (stored->type != item->type || !same(stored->service, item->service) ||
+            stored->slot != item->slot)
             continue;
+        if (stored->target[0] != '\0')
+            return NULL;
         const struct backup_item *present = backup_items_get(&p->all, stored->path);
 
-        if (present == NULL || present->service_count == 0)
-            return b->m.snapshots[i];
+        if (found == NULL && (present == NULL || present->service_count == 0))
+            found = b->m.snapshots[i];
     }
-    return NULL;
+    return found;
 }
 
 static const char *key_of(const Skep__BackupItem *item)
@@ -134,12 +139,12 @@ void planner_lacks(struct planner *p, const struct backup_item *it)
         planner_add_gap(p, it->item,
                         arena_printf(p->arena, "the backup lacks it (%s)", gap->reason));
     else if (other != NULL)
-        planner_add_gap(
-            p, it->item,
-            arena_printf(p->arena,
-                         "it may have another name there; stop its service and run 'ctl "
-                         "backup restore --at %.12s --volume %s --as %s'",
-                         other->run_id, other->item->name, it->item->name));
+        planner_add_gap(p, it->item,
+                        arena_printf(p->arena,
+                                     "the backup has another name; if that is this volume, stop "
+                                     "its service and run 'ctl "
+                                     "backup restore --at %.12s --volume %s --as %s'",
+                                     other->run_id, other->item->name, it->item->name));
     else if (why != NULL)
         planner_add_gap(p, it->item,
                         advice != NULL ? arena_printf(p->arena, "%s; %s", why, advice) : why);

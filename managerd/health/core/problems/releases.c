@@ -40,20 +40,19 @@ static struct way find_way(const Skep__History *h, const char *service_id, uint6
     return w;
 }
 
-/* Tells whether the judge has seen this version fail too, before the release or after it. */
-static bool has_failed_too(const struct store *s, const Skep__Release *r,
-                           const Skep__Revision *good)
+/* Tells whether this version did not work just before the release. It may have been stopped. */
+static bool was_down(const struct store *s, const Skep__Release *r, const Skep__Revision *good)
 {
     const char *id = good->service_id;
     const struct way base = find_way(revisions_of_service(s, id), id, r->since_version);
 
-    return r->rollback == ROLLBACK(UNDONE) ||
-           ((r->repairs || text_list_has(r->ailing, r->n_ailing, id)) &&
-            (base.to == NULL || base.to->members[0]->spec_version == good->spec_version));
+    return (r->repairs || text_list_has(r->ailing, r->n_ailing, id)) &&
+           (base.to == NULL || base.to->members[0]->spec_version == good->spec_version);
 }
 
 /* Returns the version that has worked, or NULL if there is none or no return would help. */
-static const Skep__Revision *find_good(const struct store *s, const Skep__Service *service)
+static const Skep__Revision *find_good(const struct store *s, const Skep__Service *service,
+                                       bool *ret_was_down)
 {
     const Skep__Project *p = protected_service(s, service->spec);
     const Skep__Release *r = p != NULL ? p->release : NULL;
@@ -65,8 +64,9 @@ static const Skep__Revision *find_good(const struct store *s, const Skep__Servic
     if (good == NULL || service_in_rollback(service) ||
         way_back_same_version(good->spec, service->spec))
         return NULL;
-    if (judged && (r->state == RELEASE(WATCHED) || has_failed_too(s, r, good)))
+    if (judged && (r->state == RELEASE(WATCHED) || r->rollback == ROLLBACK(UNDONE)))
         return NULL; /* a watched release may yet be taken back without an operator */
+    *ret_was_down = judged && was_down(s, r, good);
     return p != NULL && way_back_runs_once(s, service, good->spec_version) ? NULL : good;
 }
 
@@ -147,7 +147,8 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
 void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    const Skep__Revision *good = find_good(s->store, service);
+    bool is_doubtful = false;
+    const Skep__Revision *good = find_good(s->store, service, &is_doubtful);
     const char *name = object_name(&service->base);
     Skep__StackRollbackRequest all = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     Skep__ServiceUpdateRequest one = SKEP__SERVICE_UPDATE_REQUEST__INIT;
@@ -157,8 +158,16 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
     all.stack = (char *)revisions_stack_name(service->spec);
     const Skep__History *h = all.stack != NULL ? revisions_assemble(s->store, all.stack, &a) : NULL;
     struct way w = find_way(h, service->id, good->spec_version);
+    const bool takes_all = w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to);
 
-    if (w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to)) {
+    if (is_doubtful && takes_all)
+        scan_explain(s, p,
+                     "It is not known whether the former version works; 'ctl stack rollback %s%s' "
+                     "starts it on the present data",
+                     options_of(s, w), shell_quote(&a, all.stack));
+    if (is_doubtful)
+        return;
+    if (takes_all) {
         all.number = w.to->number;
         all.keep_replicas = w.scaled;
         (void)scan_offer(s, p, &all.base, "ctl stack rollback %s%s", options_of(s, w),

@@ -45,7 +45,8 @@ static const Skep__Problem *advises(const char *name, const char *code, const ch
     ck_assert_str_eq(p->command, command);
     ck_assert_int_eq(p->remedy != NULL, strstr(command, "rollback") != NULL);
     contains(p->detail, command);
-    ck_assert_int_eq(strstr(p->explanation, "on the present data") != NULL, p->remedy != NULL);
+    ck_assert_int_eq(strstr(p->explanation, "The command starts the former") != NULL,
+                     p->remedy != NULL);
     return p;
 }
 
@@ -120,13 +121,14 @@ TEST_LOOP(a_failed_release_that_stays_has_one_way_back, 0, 2)
     has_image("web", "web:2");
 }
 
-TEST(no_rollback_returns_to_a_version_that_failed_too)
+TEST(a_rollback_to_a_version_that_was_down_is_named_but_is_no_remedy)
 {
     noise_percent = 100;
     visit(2);
     send("web", "web:2", WEB);
     ends_as(RELEASE(FAILED), "the site still fails");
-    advises("web", "update-failed", "ctl why web");
+    contains(advises("web", "update-failed", "ctl why web")->explanation,
+             "not known whether the former version works; 'ctl stack rollback --to 2 shop'");
 }
 
 TEST(a_paused_rollback_does_not_return_to_what_it_left)
