@@ -63,7 +63,7 @@ char *image_name_reference(struct arena *a, const char *name, const char *hex)
 /* The zeros keep these tags apart from the digests of an image that is called "build". */
 char *image_name_build_prefix(struct arena *a, const char *stack)
 {
-    return arena_printf(a, IMAGE_NAME_OF_BUILDS "%032" PRIx64, hash_str(stack, 0));
+    return arena_printf(a, IMAGE_NAME_OF_BUILDS "%016" PRIx64, hash_str(stack, 0));
 }
 
 void image_name_local(const char *reference, char ret[IMAGE_LOCAL_BYTES_MAX])

@@ -11,7 +11,8 @@
 #include "common/arena.h"
 
 #define IMAGE_NAME_PREFIX "skep.internal/"
-#define IMAGE_NAME_OF_BUILDS IMAGE_NAME_PREFIX "build:" /* begins each temporary tag */
+/* Each temporary tag begins like this. The zeros tell it from that of an image named "build". */
+#define IMAGE_NAME_OF_BUILDS IMAGE_NAME_PREFIX "build:0000000000000000"
 /* A POST to this path and a reference, in an exchange, makes the agent fetch that image. */
 #define IMAGE_FETCH_PATH "/skep/images/fetch?image="
 /* Without a reference, the agent answers a deployer with a JSON object that has this member. */

@@ -7,7 +7,6 @@
 #include "common/model/task.h"
 #include "common/text_list.h"
 #include "managerd/backups/core/backups.h"
-#include "managerd/backups/core/finder.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/model/backup_settings.h"
 #include "managerd/model/constraint.h"
@@ -112,31 +111,11 @@ static const char *restored_path(const struct store *s, const struct backup_item
     return NULL;
 }
 
-/* A backup names only one of the services that share a volume, and not always the same one. */
-static bool has_owner(const struct store *s, const struct backup_item *it,
-                      const Skep__BackupItem *stored)
-{
-    const Skep__Node *node = store_node(s, it->node_id);
-    bool has = backup_same_owner(stored, it->item, node);
-
-    for (size_t i = 0; !has && it->volume != NULL && i < it->volume->n_claims; i++) {
-        const Skep__VolumeClaim *claim = it->volume->claims[i];
-        const Skep__Service *service = volume_claimant(s, it->volume, claim);
-        Skep__BackupItem own = *it->item;
-
-        if (service == NULL || strcmp(claim->service, stored->service) != 0)
-            continue;
-        own.service = claim->service;
-        own.slot = claim->slot;
-        own.target = (char *)finder_volume_use(s, service, claim->slot, own.name).target;
-        has = backup_same_owner(stored, &own, node);
-    }
-    return has;
-}
-
 const char *restore_find_path(const struct store *s, const struct backup_items *all,
                               const struct backup_item *it, struct restore_range range)
 {
+    const Skep__Node *node = store_node(s, it->node_id);
+
     const char *restored = backup_has_manifests(s) ? restored_path(s, it, range) : NULL;
 
     if (restored != NULL)
@@ -146,7 +125,7 @@ const char *restore_find_path(const struct store *s, const struct backup_items *
     for (size_t i = 0; i < range.count; i++) {
         const Skep__BackupItem *stored = range.snapshots[i]->item;
 
-        if (!has_owner(s, it, stored))
+        if (!backup_same_owner(stored, it->item, node))
             continue;
         const struct backup_item *other = backup_items_get(all, stored->path);
 

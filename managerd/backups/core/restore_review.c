@@ -3,6 +3,7 @@
 #include "common/model/image_name.h"
 #include "common/model/title.h"
 #include "common/text_list.h"
+#include "managerd/backups/core/finder.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/restore_planner.h"
 #include "managerd/backups/core/revisions.h"
@@ -50,9 +51,18 @@ static const Skep__BackupGap *gap_for(const struct catalog_backup *b, const Skep
     return NULL;
 }
 
-/* Returns data of the item's service that the backup has, and that no service has now. If the
- * backup says where that service mounts anything, data without a target had been left behind by
- * then. */
+/* A backup names only one of the services that share a volume, and not always the same one. */
+static bool was_in_its_place(const struct store *s, const Skep__BackupItem *stored,
+                             const Skep__BackupItem *item)
+{
+    const Skep__Service *service = store_service_named(s, stored->service);
+
+    return service != NULL && stored->target[0] != '\0' && same(stored->stack, item->stack) &&
+           same(finder_volume_use(s, service, item->slot, item->name).target, stored->target);
+}
+
+/* Returns data that the backup has, that no service has now, and that may be the item's. Only the
+ * operator can tell: data without a target may also have been left behind long before. */
 static const Skep__BackupSnapshot *unplaced(const struct planner *p, const struct catalog_backup *b,
                                             const Skep__BackupItem *item)
 {
@@ -60,15 +70,14 @@ static const Skep__BackupSnapshot *unplaced(const struct planner *p, const struc
 
     for (size_t i = 0; b != NULL && item->type == ITEM(VOLUME) && i < b->m.n_snapshots; i++) {
         const Skep__BackupItem *stored = b->m.snapshots[i]->item;
-
-        if (stored->type != item->type || !same(stored->service, item->service) ||
-            stored->slot != item->slot)
-            continue;
-        if (stored->target[0] != '\0')
-            return NULL;
         const struct backup_item *present = backup_items_get(&p->all, stored->path);
 
-        if (found == NULL && (present == NULL || present->service_count == 0))
+        if (stored->type != item->type || (present != NULL && present->service_count > 0))
+            continue;
+        if (!same(stored->service, item->service) && was_in_its_place(p->env->store, stored, item))
+            return b->m.snapshots[i];
+        if (found == NULL && stored->target[0] == '\0' && same(stored->service, item->service) &&
+            stored->slot == item->slot)
             found = b->m.snapshots[i];
     }
     return found;
@@ -141,10 +150,10 @@ void planner_lacks(struct planner *p, const struct backup_item *it)
     else if (other != NULL)
         planner_add_gap(p, it->item,
                         arena_printf(p->arena,
-                                     "the backup has another name; if that is this volume, stop "
-                                     "its service and run 'ctl "
+                                     "if %.40s was its name then, stop its service and run 'ctl "
                                      "backup restore --at %.12s --volume %s --as %s'",
-                                     other->run_id, other->item->name, it->item->name));
+                                     other->item->name, other->run_id, other->item->name,
+                                     it->item->name));
     else if (why != NULL)
         planner_add_gap(p, it->item,
                         advice != NULL ? arena_printf(p->arena, "%s; %s", why, advice) : why);

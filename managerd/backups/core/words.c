@@ -67,13 +67,14 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
     const Skep__BackupSnapshot *former = record->former;
     const char *name = quoted(a, item->name), *way;
     const char *stack = backup_deleted_stack(s, former, item->name);
+    /* A restore follows a rename by the path at which a service mounts the volume. */
+    const bool needs_as = former->item != NULL && item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME &&
+                          (item->target[0] == '\0' || former->item->target[0] == '\0');
 
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
         way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
                            former->run_id);
-    /* A restore follows a rename by the path at which a service mounts the volume. */
-    else if (former->item != NULL && item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME &&
-             item->target[0] == '\0')
+    else if (needs_as)
         way = arena_printf(
             a, "Bring it back with 'ctl backup restore --volume %s --as %s --at %.12s'",
             backup_item_word(a, former->item), backup_item_word(a, item), former->run_id);
@@ -91,6 +92,7 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
                         "backup accept %s' if this is intended%s",
                         backup_snapshot_text(a, former), way, name,
                         item->type == SKEP__BACKUP_ITEM__TYPE__DUMP ? ", or once you have loaded it"
+                        : needs_as                                  ? ", or after that restore"
                                                                     : "");
 }
 

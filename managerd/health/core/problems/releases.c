@@ -144,30 +144,19 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
 }
 
 /* A stack goes back as a whole, unless that would also undo other releases. */
-void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service)
+static void offer_return(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+                         const Skep__Revision *good)
 {
     CLEANUP_ARENA struct arena a = { 0 };
-    bool is_doubtful = false;
-    const Skep__Revision *good = find_good(s->store, service, &is_doubtful);
     const char *name = object_name(&service->base);
     Skep__StackRollbackRequest all = SKEP__STACK_ROLLBACK_REQUEST__INIT;
     Skep__ServiceUpdateRequest one = SKEP__SERVICE_UPDATE_REQUEST__INIT;
 
-    if (good == NULL || s->offer_cost >= OFFER_COST_MAX)
-        return;
     all.stack = (char *)revisions_stack_name(service->spec);
     const Skep__History *h = all.stack != NULL ? revisions_assemble(s->store, all.stack, &a) : NULL;
     struct way w = find_way(h, service->id, good->spec_version);
-    const bool takes_all = w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to);
 
-    if (is_doubtful && takes_all)
-        scan_explain(s, p,
-                     "It is not known whether the former version works; 'ctl stack rollback %s%s' "
-                     "starts it on the present data",
-                     options_of(s, w), shell_quote(&a, all.stack));
-    if (is_doubtful)
-        return;
-    if (takes_all) {
+    if (w.to != NULL && !w.others_changed && !revision_holds_failure(h, w.to)) {
         all.number = w.to->number;
         all.keep_replicas = w.scaled;
         (void)scan_offer(s, p, &all.base, "ctl stack rollback %s%s", options_of(s, w),
@@ -183,6 +172,22 @@ void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *servi
         one.keep_replicas = w.scaled;
         (void)scan_offer(s, p, &one.base, "ctl service rollback %s%s", options_of(s, w), name);
     }
-    if (p->remedy != NULL)
+}
+
+void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service)
+{
+    bool is_doubtful = false;
+    const Skep__Revision *good = find_good(s->store, service, &is_doubtful);
+    Skep__Problem trial = *p; /* a doubtful rollback is tried and named, but is no remedy */
+
+    if (good == NULL || s->offer_cost >= OFFER_COST_MAX)
+        return;
+    offer_return(s, is_doubtful ? &trial : p, service, good);
+    if (trial.remedy != p->remedy && is_doubtful)
+        scan_explain(
+            s, p,
+            "It is not known whether the former version works; '%s' starts it on the present data",
+            trial.command);
+    else if (p->remedy != NULL && !is_doubtful)
         scan_explain(s, p, "The command starts the former version on the present data");
 }

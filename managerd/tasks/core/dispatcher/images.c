@@ -55,7 +55,11 @@ static void add_cluster_images(struct keys *k, const struct store *s, const char
             add_spec(k, ((const Skep__Revision *)o)->spec);
     }
     for (const Skep__Image *m = image_first(s); m != NULL; m = image_next(s, m)) {
-        if ((m->n_keepers > 0 && strcmp(m->keepers[0], node_id) == 0) ||
+        size_t first = 0;
+
+        while (first < m->n_keepers && store_node(s, m->keepers[first]) == NULL)
+            first++;
+        if ((first < m->n_keepers && strcmp(m->keepers[first], node_id) == 0) ||
             (image_is_kept_by(s, m, store_node(s, node_id)) && image_is_current(s, m)))
             k->list[k->count++] = key_of(k->arena, m->reference);
     }

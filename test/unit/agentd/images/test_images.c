@@ -125,7 +125,8 @@ static const struct {
     { "skep.internal/web:1 web:latest", false },
     { "skep.internal/web:1 example.com/web@d", false },
     { "skep.internal.example.com/web:1", false },
-    { "skep.internal/build:1", false },
+    { "skep.internal/build:1", true },
+    { "skep.internal/build:00000000000000001", false },
     { "", false },
 };
 

@@ -163,22 +163,22 @@ TEST(data_is_found_by_its_owner_unless_another_service_has_it)
     contains(plan("volume=data"), "has no backup");
 }
 
-TEST(a_renamed_volume_is_found_by_any_service_that_shares_it)
+/* The job has not run since the rename, so it has no claim. */
+TEST(the_former_volume_of_a_sharing_service_is_offered_before_one_that_was_left_behind)
 {
-    begin_at(LEVEL_6);
-    add_service("db", NAMED("data"));
-    add_service("migrate", NAMED("data") MOUNT "target=/m");
-    add_volume("data", "claims[1].service=migrate claims[1].slot=1");
-    add_snapshot(VOLUME("former") "item.service=migrate item.target=/m");
-    ck_assert_str_eq(plan("stack=shop"), "/skep/volumes/former>data@n0 ");
+    begin_with_database(LEVEL_6);
+    add_service("job", NAMED("data") MOUNT "target=/m");
+    add_snapshot(VOLUME("uploads"));
+    add_snapshot(VOLUME("former") "item.service=job item.slot=0 item.hostname=n1 item.target=/m");
+    contains(plan("stack=shop"), "--volume former --as data");
 }
 
-TEST(a_volume_that_its_service_had_left_is_not_offered_for_another_one)
+TEST(a_volume_that_was_left_behind_is_offered_only_on_a_condition)
 {
     begin_with_database(LEVEL_6);
     add_snapshot(VOLUME("uploads"));
     add_snapshot(VOLUME("files") "item.target=/files");
-    ck_assert_ptr_null(strstr(plan("stack=shop"), "uploads"));
+    contains(plan("stack=shop"), "if uploads was its name then");
 }
 
 TEST(a_volume_of_a_renamed_project_is_offered_unless_it_is_in_use)
