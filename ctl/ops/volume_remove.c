@@ -50,6 +50,11 @@ static int remove_data(struct context *c, const Skep__Volume *v, struct err *e)
     }
     if (rc == -ERR_NOT_FOUND)
         return 0;
+    if (rc < 0 && was_used && e->reason == REASON(IN_USE))
+        (void)fprintf(c->warnings,
+                      "A stopped container keeps its volumes, also that of a former task. If the "
+                      "one below has stopped, remove it with 'docker rm ID' on %s.\n",
+                      v->holder->hostname);
     return rc < 0 ? err_wrap(e, rc, "volume %.100s on node %s", name, v->holder->hostname) : 0;
 }
 

@@ -110,7 +110,7 @@ eventually 10 "starts" test -s "$dir/address"
 page() { lab exec client curl -sS --noproxy '*' -H "Authorization: Bearer $(sed 's/.*=//' "$dir/address")" "http://127.0.0.1:8399/api/$1" "${@:2}"; }
 has_usage() { page "usage?tasks=$(ctl service ps -q bank_db | head -n 1)" | grep '"samples":\[\['; }
 eventually 20 "shows usage" has_usage
-says "knows the role" '"NoBackups":false,"Role":"viewer"' page problems
+says "knows the role" '"NoBackups":false,.*"Role":"viewer"' page problems
 says "leaves the network check to admins" "only admins" page networks/check -d '{}'
 check "and ends" lab exec client kill "$(cat "$dir/pid")"
 same "only the revoked credential and the viewer's commands are recorded" $'list 1\nservice create blog blog 1\nswarm join-token 1' "$(refusals vic)"

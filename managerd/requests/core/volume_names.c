@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/service.h"
 #include "managerd/model/matcher.h"
 #include "managerd/model/volume_use.h"
 
@@ -45,6 +46,26 @@ static void warn_of_new_volume(const struct control_env *env, const Skep__Servic
                              "service %s gets a new volume; its former data stays on %s, and "
                              "\"name: %s\" in the volume's definition brings it back",
                              name, v->holder->hostname, volume_name(v));
+    }
+}
+
+/* A restore or a rollback may have left the service on another volume than its file names. */
+static void warn_of_return(const struct control_env *env, const Skep__Service *service,
+                           const struct volume_uses *was, const struct volume_use *use,
+                           struct control_subject *subject)
+{
+    const struct store *s = env->core->store;
+    const char *name = service->spec->annotations->name;
+
+    if (service_in_rollback(service) || volume_of_slot(s, service, use->name, 1) == NULL)
+        return; /* a rollback has its own warning */
+    for (size_t i = 0; i < was->count && subject->warning_count < CONTROL_WARNINGS_MAX; i++) {
+        if (was->items[i].writes && strcmp(was->items[i].mount->target, use->mount->target) == 0)
+            subject->warnings[subject->warning_count++] =
+                arena_printf(env->arena,
+                             "Warning: service %s returns to volume %s at %s; what it has written "
+                             "to volume %s stays there",
+                             name, use->name, use->mount->target, was->items[i].name);
     }
 }
 
@@ -107,8 +128,10 @@ void volume_names_warn(const struct control_env *env, const Skep__Service *old,
     for (size_t i = 0; compose_rules_apply(service->spec) &&
                        compose_label(service->spec, COMPOSE_LABEL_ONE_OFF) == NULL && i < is.count;
          i++) {
-        if (volume_uses_find(&was, is.items[i].name) == NULL &&
-            !volume_use_is_cache(service, &is.items[i]))
-            warn_of_split(env, service, is.items[i].name, subject);
+        if (volume_uses_find(&was, is.items[i].name) != NULL ||
+            volume_use_is_cache(service, &is.items[i]))
+            continue;
+        warn_of_return(env, service, &was, &is.items[i], subject);
+        warn_of_split(env, service, is.items[i].name, subject);
     }
 }

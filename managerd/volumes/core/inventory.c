@@ -322,6 +322,8 @@ static bool has_left_mirror(const struct store *s, const Skep__Volume *v, const 
     return side != NULL && !side->whole && is_later(s, v, other->mark, &known);
 }
 
+static bool is_in_transit(const struct recorder *r, const char *name);
+
 /* The data may lie on another disk than the record says: a task or an archive has created it there,
  * or restored managers have missed its move. The record follows, and the marks then tell whether it
  * is the right data. Other data that hides a mirrored volume is set aside, and so is outdated
@@ -335,7 +337,9 @@ static void note_namesake(struct recorder *r, Skep__Volume *v)
     bool outdated = other != NULL && other->mirror_id[0] != '\0' && v->n_claims > 0 &&
                     is_outdated(v, other->mark);
 
-    if (other == NULL || (!here && !outdated))
+    /* A stray volume's record must not follow the data that a move has just put in its place. */
+    if (other == NULL || (!here && !outdated) ||
+        (v->n_claims == 0 && is_in_transit(r, other->name)))
         return;
     other->recorded |= outdated;
     if (here && !inventory_covers(s, r->in, v->mirror_id) && !has_left_mirror(s, v, other)) {

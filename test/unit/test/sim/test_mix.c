@@ -694,6 +694,11 @@ TEST(a_restore_can_be_repeated_after_the_move_that_has_refused_it)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10044957307434984), NULL).broken, "");
 }
 
+TEST(a_move_onto_a_mirror_leaves_no_second_record_of_an_empty_namesake)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10073766157491939), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

@@ -163,6 +163,15 @@ TEST(data_is_found_by_its_owner_unless_another_service_has_it)
     contains(plan("volume=data"), "has no backup");
 }
 
+/* In the second case the service had its other volume at another path. */
+TEST_LOOP(a_volume_that_lay_unused_in_the_backup_gives_way_to_the_one_in_its_place, 0, 2)
+{
+    begin_with_database(LEVEL_6);
+    add_snapshot(VOLUME("data"));
+    add_snapshot(_i == 0 ? VOLUME("former") "item.target=/d" : VOLUME("former") "item.target=/e");
+    ck_assert_str_eq(plan("stack=shop"), _i == 0 ? "/skep/volumes/former>data@n0 " : ">data@n0 ");
+}
+
 /* The job has not run since the rename, so it has no claim. */
 TEST(the_former_volume_of_a_sharing_service_is_offered_before_one_that_was_left_behind)
 {
