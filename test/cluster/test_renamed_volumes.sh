@@ -1,5 +1,5 @@
 #!/bin/bash
-# While a volume's old and new name both exist, a restore takes the one that was in use, and `up` says when it switches.
+# While a volume's old and new name both exist, a restore names the one that was in use, and `up` says when it switches.
 # lab: -m 1 -w 0
 # seconds: 60
 . "$(dirname "$0")/lib/test.sh"
@@ -30,6 +30,11 @@ says "so is the next switch" "returns to volume shop_new" up_with new
 refuses "the former task's container keeps its volume" "remove it with 'docker rm ID' on m1" ctl volume rm shop_old
 check "the containers go" lab docker m1 container prune -f
 check "and so can the volume" ctl volume rm shop_old
-check "the backup is restored" ctl backup restore --stack shop
+says "a restore names the volume that was in use" "shop_web had shop_old at /data, and not shop_new" remember ctl backup restore --stack shop
+eventually 20 "but takes the one that it was asked for" has_rows stray
+check "the service is stopped" compose_in shop stop
+# shellcheck disable=SC2046 # the command has several words
+check "the advice is followed" $(said | grep -o "ctl backup restore --at [^']*" | head -n 1)
+check "the service is started" compose_in shop start
 eventually 20 "with the rows that were in use then" has_rows "one two"
 finish

@@ -120,19 +120,12 @@ const char *restore_find_path(const struct store *s, const struct backup_items *
 
     if (restored != NULL)
         return restored;
-    const Skep__BackupSnapshot *own = restore_newest(range, it->item->path);
-
-    /* A volume of this name may have lain unused then, while the service had another at its place.
-     */
-    if ((own != NULL && (own->item->target[0] != '\0' || it->volume == NULL)) ||
-        !backup_has_manifests(s))
+    if (restore_newest(range, it->item->path) != NULL || !backup_has_manifests(s))
         return it->item->path;
     for (size_t i = 0; i < range.count; i++) {
         const Skep__BackupItem *stored = range.snapshots[i]->item;
 
-        if (!backup_same_owner(stored, it->item, node) ||
-            (own != NULL &&
-             (stored->target[0] == '\0' || strcmp(range.snapshots[i]->run_id, own->run_id) != 0)))
+        if (!backup_same_owner(stored, it->item, node))
             continue;
         const struct backup_item *other = backup_items_get(all, stored->path);
 

@@ -139,7 +139,9 @@ static const char *why_it_cannot_stay(const struct planner *p, const struct cata
 void planner_lacks(struct planner *p, const struct backup_item *it)
 {
     const struct catalog_backup *b = backup_of(p, it->item);
-    const Skep__BackupSnapshot *other = unplaced(p, b, it->item);
+    /* A rollback checks by itself that it reaches all data of its revision. */
+    const Skep__BackupSnapshot *other =
+        p->q->request->revision == 0 ? unplaced(p, b, it->item) : NULL;
     const Skep__BackupGap *gap = gap_for(b, it->item);
     const char *advice = planner_rename_advice(p, it->item);
     const char *why = why_it_cannot_stay(p, b, it);
@@ -327,6 +329,29 @@ void planner_review_age(struct planner *p, const Skep__BackupSnapshot *snapshot)
                              b->m.run_id, gap->reason));
 }
 
+/* A backup can have a volume's old and new name. Either may be the one with the real data. */
+static void review_place(struct planner *p, const Skep__BackupSnapshot *snapshot)
+{
+    const struct catalog_backup *b = catalog_backup(p->q->catalog, snapshot->run_id);
+    const Skep__BackupItem *item = snapshot->item;
+
+    for (size_t i = 0; b != NULL && item->type == ITEM(VOLUME) && i < b->m.n_snapshots; i++) {
+        const Skep__BackupItem *stored = b->m.snapshots[i]->item;
+
+        if (stored->type == item->type && stored->slot == item->slot &&
+            !same(stored->name, item->name) && !same(stored->path, snapshot->stored_path) &&
+            was_in_its_place(p->env->store, stored, item))
+            warn(
+                p,
+                arena_printf(
+                    p->arena,
+                    "At the time of this backup, %s had %s at %s, and not %s. To take that data, "
+                    "stop the service and run 'ctl backup restore --at %.12s --volume %s --as %s'.",
+                    stored->service, stored->name, stored->target, item->name, snapshot->run_id,
+                    stored->name, item->name));
+    }
+}
+
 static void review_data(struct planner *p, const Skep__BackupSnapshot *snapshot)
 {
     const struct backup_item *it = backup_items_get(&p->all, snapshot->item->path);
@@ -334,6 +359,7 @@ static void review_data(struct planner *p, const Skep__BackupSnapshot *snapshot)
     const Skep__BackupSnapshot *present = it != NULL ? restore_unsaved(p->env->store, it) : NULL;
 
     planner_review_age(p, snapshot);
+    review_place(p, snapshot);
     if (present != NULL && present->identity[0] != '\0' && p->q->request->run_id[0] == '\0' &&
         !backup_same_origin(present->identity, snapshot->identity))
         warn(p, arena_printf(p->arena,

@@ -158,18 +158,21 @@ TEST(data_is_found_by_its_owner_unless_another_service_has_it)
     begin_with_database(LEVEL_6);
     add_snapshot(VOLUME("former") "item.target=/d");
     ck_assert_str_eq(plan("stack=shop"), "/skep/volumes/former>data@n0 ");
+    ck_assert(!run->misfit);
     add(fixture_service(&f, "other", "other", 1), NAMED("former"));
     add_volume("former", "claims[0].service=other");
     contains(plan("volume=data"), "has no backup");
 }
 
 /* In the second case the service had its other volume at another path. */
-TEST_LOOP(a_volume_that_lay_unused_in_the_backup_gives_way_to_the_one_in_its_place, 0, 2)
+TEST_LOOP(a_volume_that_lay_unused_in_the_backup_comes_with_a_warning, 0, 2)
 {
     begin_with_database(LEVEL_6);
     add_snapshot(VOLUME("data"));
     add_snapshot(_i == 0 ? VOLUME("former") "item.target=/d" : VOLUME("former") "item.target=/e");
-    ck_assert_str_eq(plan("stack=shop"), _i == 0 ? "/skep/volumes/former>data@n0 " : ">data@n0 ");
+    ck_assert_str_eq(plan("stack=shop"), ">data@n0 ");
+    ck_assert_int_eq(strstr(notes(), "--volume former --as data") != NULL, _i == 0);
+    ck_assert_int_eq(run->misfit, _i == 0);
 }
 
 /* The job has not run since the rename, so it has no claim. */
