@@ -434,7 +434,8 @@ class Steps:
         self.visitors.expect_only(entries)
         if self.is_closed:
             self.give(files, is_certain=False)
-        self.scene.is_team_at_fault |= files.column != self.main.files.column
+        if files.column != self.main.files.column:  # The team has said yes to data that does not fit its code.
+            self.scene.is_team_at_fault, self.scene.last_event = True, time.time()
 
     def do_prune(self):
         for options in ([], ['--anonymous'], ['--deleted']):
