@@ -26,6 +26,7 @@ check "which gets a stray row" write stray
 says "the way back is announced" "returns to volume shop_old at /data; what it has written to volume shop_new" up_with old
 check "a second row" write two
 check "a backup has both volumes" ctl backup run
+says_not "whose restore takes the volume in use without a warning" "At the time of this backup" ctl backup restore --stack shop --dry-run
 says "so is the next switch" "returns to volume shop_new" up_with new
 refuses "the former task's container keeps its volume" "remove it with 'docker rm ID' on m1" ctl volume rm shop_old
 check "the containers go" lab docker m1 container prune -f
@@ -37,4 +38,5 @@ check "the service is stopped" compose_in shop stop
 check "the advice is followed" $(said | grep -o "ctl backup restore --at [^']*" | head -n 1)
 check "the service is started" compose_in shop start
 eventually 20 "with the rows that were in use then" has_rows "one two"
+says "the warning also comes for data that was just restored" "and not shop_new" ctl backup restore --stack shop --dry-run
 finish

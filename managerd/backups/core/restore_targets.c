@@ -220,10 +220,11 @@ static void add_companions(struct planner *p)
             if (must_come_along(p, &p->targets[i], &p->all.items[k]))
                 add_target(p, &p->all.items[k]);
             if (p->target_count > before)
-                planner_note(p,
-                             arena_printf(p->arena,
-                                          "%s is used together with %s, so it is taken back too.",
-                                          p->all.items[k].item->name, p->targets[i].item->name));
+                planner_note(
+                    p,
+                    arena_printf(p->arena,
+                                 "%s belongs to the same services as %s, so it is taken back too.",
+                                 p->all.items[k].item->name, p->targets[i].item->name));
         }
     }
 }

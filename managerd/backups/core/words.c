@@ -69,7 +69,7 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
     const char *stack = backup_deleted_stack(s, former, item->name);
     /* A restore follows a rename by the path at which a service mounts the volume. */
     const bool needs_as = former->item != NULL && item->type == SKEP__BACKUP_ITEM__TYPE__VOLUME &&
-                          (item->target[0] == '\0' || former->item->target[0] == '\0');
+                          item->target[0] == '\0';
 
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
         way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
