@@ -108,10 +108,12 @@ struct owned_image *owned_find(const struct owned *o, const char *id)
 
 void owned_forget(struct owned *o, const char *id)
 {
-    const struct owned_image *image = owned_find(o, id);
-
-    if (image != NULL)
-        remove_at(o, (size_t)(image - o->images));
+    for (size_t i = 0; i < o->count; i++) {
+        if (strcmp(o->images[i].id, id) == 0) {
+            remove_at(o, i);
+            return; /* id may have been the image's own */
+        }
+    }
 }
 
 void owned_add(struct owned *o, const char *id, const char *names, uint64_t pulled_ms)
