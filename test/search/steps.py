@@ -438,6 +438,10 @@ class Steps:
             self.scene.is_team_at_fault, self.scene.last_event = True, time.time()
 
     def do_prune(self):
+        # A released volume that its host has lost keeps its copies, until the team removes it as the refusal says.
+        refusals = self.ctl('volume', 'prune', '--force', '--yes').text
+        for name, host in re.findall(r'volume (\S+) is not available on node (\S+), .* nobody needs it', refusals):
+            self.must('volume', 'rm', '--yes', f'{name}@{host}')
         for options in ([], ['--anonymous'], ['--deleted']):
             self.must('volume', 'prune', '--force', '--yes', *options)
         self.must('image', 'prune', '--force')

@@ -95,8 +95,10 @@ int control_volume_prune(const struct control_env *env, const ProtobufCMessage *
          holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old) ||
          (m != NULL && mirror_safety_of(m, holder, NULL) == MIRROR_UNAVAILABLE)))
         return err_set(e, ERR_PRECONDITION,
-                       "volume %.100s is not available on node %s, so its copies are kept",
-                       volume_name(old), old->holder->hostname);
+                       "volume %.100s is not available on node %s, so its copies are kept%s",
+                       volume_name(old), old->holder->hostname,
+                       old->n_claims == 0 ? "; if nobody needs it, remove it with 'ctl volume rm'"
+                                          : "");
     subject->id = id_from_str(v.id);
     if (remove_copies(env->arena, &v, req->deleted ? KEPT_COPIES : LEFT_COPIES))
         store_tx_update(tx, &v.base, old->meta->version, 0);
