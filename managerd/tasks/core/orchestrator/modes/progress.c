@@ -205,13 +205,13 @@ static void look_on(struct pass *p, const struct rollout *r, const struct slot *
     g->failing = g->watched && !made && !s->away && failed_last(p, s);
 }
 
-/* Tells whether a drain has taken the update's task away untried, and is done with the slot. */
+/* Tells whether a drain has taken the update's task away, and is done with the slot. */
 static bool was_withdrawn(const struct pass *p, const struct slot *s, const Skep__Task *updated)
 {
     const Skep__Task *old = handover_serving(p, s);
 
     return s->wanted_count == 1 && old != NULL && !drain_keeps(p, old) &&
-           !unfit_hands_over(p, old) && updated->running_at == 0 && !task_ended_itself(updated);
+           !unfit_hands_over(p, old) && !task_ended_itself(updated);
 }
 
 struct progress slot_progress(struct pass *p, const struct rollout *r, const struct slot *s)
