@@ -1,6 +1,7 @@
 /* Checks U4: once the faults end and a good release is sent, everything converges without further
  * commands. That includes the rules O7, A3, B1, F6 and V5. A gentle seed has to converge without
  * that release, too. */
+#include "common/model/reason.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/rebalance.h"
 #include "managerd/model/spec.h"
@@ -198,11 +199,18 @@ static void check_advice(struct life *l)
 }
 
 /* A failed release leaves what it cannot take back paused until the operator goes on with it
- * (docs/reference/protected-projects.md). */
+ * (docs/reference/protected-projects.md). A version whose dependency was rolled back waits for the
+ * same command (docs/reference/services.md). */
 static void resume_paused(struct life *l)
 {
+    CLEANUP_ARENA struct arena a = { 0 };
+
     for (const struct member *m = l->members; m < l->members + LONE; m++) {
-        if (life_service(l, m) != NULL && state_of(life_service(l, m)) == UPDATE(PAUSED))
+        const Skep__Service *s = life_service(l, m);
+
+        if (s != NULL && (state_of(s) == UPDATE(PAUSED) ||
+                          store_verdict(&a, l->world.store, s, l->world.wall_ns).cause.reason ==
+                              REASON(DEPENDENCY_ROLLED_BACK)))
             (void)mix_send(l, mix_copy_spec(l, m)); /* convergence checks the result */
     }
 }

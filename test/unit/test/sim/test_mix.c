@@ -694,6 +694,16 @@ TEST(a_restore_can_be_repeated_after_the_move_that_has_refused_it)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10044957307434984), NULL).broken, "");
 }
 
+TEST(a_replica_is_updated_after_a_drain_has_taken_its_running_successor)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10056011231260131), NULL).broken, "");
+}
+
+TEST(a_started_service_whose_dependency_was_rolled_back_runs_when_it_is_sent_again)
+{
+    ck_assert_str_eq(mix_run_releases(UINT64_C(10054137359530137), NULL).broken, "");
+}
+
 TEST(a_move_onto_a_mirror_leaves_no_second_record_of_an_empty_namesake)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(10073766157491939), NULL).broken, "");
