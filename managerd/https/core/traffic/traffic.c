@@ -282,7 +282,7 @@ static void extend_outage(struct outage *outage, const struct outcomes *o, uint6
 
 bool outage_is_long(const struct outage *o)
 {
-    return outcomes_sure_failures(&o->seen) >= OUTAGE_FAILURES &&
+    return outcomes_failed(&o->seen) - o->seen.stray >= OUTAGE_FAILURES &&
            o->last_ms - o->since_ms >= OUTAGE_MS;
 }
 

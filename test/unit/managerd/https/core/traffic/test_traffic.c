@@ -511,6 +511,17 @@ TEST(polls_that_never_get_an_answer_are_no_failures_on_an_idle_site)
     ck_assert_uint_gt(load(60, 0, 5, LEFT(.path = "/order")), 0);
 }
 
+/* The agent does not know yet that the page usually answers at once. */
+TEST(a_request_that_hangs_belongs_to_the_outage_of_a_quiet_route)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        pass(8);
+        send_from("n1", 1, i < 2 ? BY_TASK(502) : LEFT());
+    }
+    ck_assert_int_eq(finding()->state, TRAFFIC_STATE(SUSPECT));
+    HAS(finding()->summary, "3 of the last 3 requests");
+}
+
 TEST(a_front_page_that_has_never_answered_fails)
 {
     ck_assert_uint_gt(load(60, 0, 5, LEFT()), 0);
