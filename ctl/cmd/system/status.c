@@ -14,7 +14,7 @@
 #include "ctl/show/output.h"
 
 enum { EXIT_FAULTY = 2, EXIT_UNSURE = 3 };
-enum { OPEN_SHOWN_MAX = 8, EXPLAINED_MAX = 5, RECENT_MAX = 3, UNCHECKED_MAX = 3 };
+enum { OPEN_SHOWN_MAX = 8, EXPLAINED_MAX = 5, RECENT_MAX = 3, UNCHECKED_MAX = 3, STOPPED_MAX = 3 };
 
 static int exit_status(const Skep__ProblemListResponse *list)
 {
@@ -30,17 +30,50 @@ static const char *plural(size_t count)
     return count == 1 ? "" : "s";
 }
 
+/* Returns NULL if no service is known to be stopped. */
+static const char *stopped_services(struct ctl *c)
+{
+    struct objects found = { 0 };
+    const char *names = "";
+    size_t count = 0;
+
+    if (object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &found, &(struct err){ 0 }) < 0)
+        return NULL;
+    for (size_t i = 0; i < found.count; i++) {
+        const Skep__Service *s = found.items[i]->service;
+
+        if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED && count++ < STOPPED_MAX)
+            names = arena_printf(&c->arena, "%s%s%s", names, count > 1 ? ", " : "",
+                                 problem_safe(&c->arena, service_name(s)));
+    }
+    if (count > STOPPED_MAX)
+        names = arena_printf(&c->arena, "%s and %zu more", names, count - STOPPED_MAX);
+    return count == 0 ? NULL
+                      : arena_printf(&c->arena, "%zu service%s stopped: %s", count,
+                                     count == 1 ? " is" : "s are", names);
+}
+
+/* Returns what is no problem, but contradicts the word "healthy", or NULL. */
+static const char *caveat_of(struct ctl *c, const Skep__ProblemListResponse *list)
+{
+    for (size_t i = 0; i < list->n_floating; i++) {
+        if (!list->floating[i]->arrived)
+            return "a floating address has not arrived yet";
+    }
+    return stopped_services(c);
+}
+
 static void print_headline(struct ctl *c, const Skep__ProblemListResponse *list)
 {
     FILE *out = c->out;
     size_t count = list->n_open + list->open_omitted;
-    bool deployer = role_is_deployer(c->client), moving = false;
-
-    for (size_t i = 0; i < list->n_floating; i++)
-        moving |= !list->floating[i]->arrived;
+    const bool deployer = role_is_deployer(c->client);
     /* Scripts get the released line. */
-    if (problems_healthy(list) && moving && c->out_terminal != NULL)
-        (void)fprintf(out, "No problem is known, but a floating address has not arrived yet.\n");
+    const char *caveat =
+        problems_healthy(list) && c->out_terminal != NULL ? caveat_of(c, list) : NULL;
+
+    if (caveat != NULL)
+        (void)fprintf(out, "No problem is known, but %s.\n", caveat);
     else if (problems_healthy(list) && deployer)
         (void)fprintf(out, "Your stacks are healthy: %u service%s.\n", list->services,
                       plural(list->services));

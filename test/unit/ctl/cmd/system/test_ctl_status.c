@@ -101,6 +101,25 @@ TEST(a_terminal_is_not_told_healthy_before_a_floating_address_has_arrived)
     expect(NULL, 0, "healthy");
 }
 
+TEST(a_terminal_is_not_told_healthy_while_a_service_is_stopped)
+{
+    for (int i = 0; i < 6; i++) {
+        manager.objects[manager.object_count++] = MESSAGE_NEW(&manager.arena, object);
+        spec_set_all(&manager.objects[i]->base, &manager.arena,
+                     arena_printf(&manager.arena, "service.id=s%d service.spec.annotations.name=%c",
+                                  i, 'a' + i));
+    }
+    manager.terminal = true;
+    expect(NULL, 0, "healthy");
+    manager.objects[1]->service->run_state = SKEP__RUN_STATE__RUN_STOPPED;
+    expect(NULL, 0, "No problem is known, but 1 service is stopped: b.\n");
+    for (int i = 2; i < 6; i++)
+        manager.objects[i]->service->run_state = SKEP__RUN_STATE__RUN_STOPPED;
+    expect(NULL, 0, "but 5 services are stopped: b, c, d and 2 more.\n");
+    manager.terminal = false;
+    expect(NULL, 0, "healthy");
+}
+
 TEST(an_older_manager_is_not_called_healthy)
 {
     manager.problems = NULL;
