@@ -89,7 +89,11 @@ int control_volume_prune(const struct control_env *env, const ProtobufCMessage *
     const Skep__Node *holder = store_node(s, old->holder->node_id);
     const Skep__Mirror *m = mirrors_get(s, old->mirror_id);
     Skep__Volume v = *old;
+    /* A node that is only down may return, so its volume is not given up. */
+    bool is_useless = volume_is_gone(s, old);
 
+    for (size_t i = 0; i < old->n_claims; i++)
+        is_useless &= volume_claimant(s, old, old->claims[i]) == NULL;
     if (!req->deleted &&
         (holder == NULL || holder->status == NULL ||
          holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old) ||
@@ -97,8 +101,8 @@ int control_volume_prune(const struct control_env *env, const ProtobufCMessage *
         return err_set(e, ERR_PRECONDITION,
                        "volume %.100s is not available on node %s, so its copies are kept%s",
                        volume_name(old), old->holder->hostname,
-                       old->n_claims == 0 ? "; if nobody needs it, remove it with 'ctl volume rm'"
-                                          : "");
+                       is_useless ? "; if nobody needs it, 'ctl volume rm --force' deletes them"
+                                  : "");
     subject->id = id_from_str(v.id);
     if (remove_copies(env->arena, &v, req->deleted ? KEPT_COPIES : LEFT_COPIES))
         store_tx_update(tx, &v.base, old->meta->version, 0);
