@@ -348,7 +348,7 @@ static void review_place(struct planner *p, const Skep__BackupSnapshot *snapshot
                     "At the time of this backup, %s had %s at %s, and not %s. To take that data, "
                     "stop the service and run 'ctl backup restore --at %.12s --volume %s --as %s'.",
                     stored->service, stored->name, stored->target, item->name, snapshot->run_id,
-                    stored->name, item->name));
+                    backup_item_word(p->arena, stored), backup_item_word(p->arena, item)));
     }
 }
 
