@@ -40,8 +40,8 @@ check "a standby copy" ctl service update -d --volume-standby 1h db
 eventually 60 "is made" has_standby
 check "the holder loses power" lab kill w1
 eventually 60 "it is down" node_is w1 Down
-printed=$(ctl volume failover db 2>&1)
+printed=$(lab exec m1 script -qec "ctl volume failover db" /dev/null </dev/null)
 same "a failover whose task crashes fails" 1 $?
 says "and names that task" "db.1 .*does not run: .*exit \(7\)" echo "$printed"
-says "after saying that the volume has failed over" "^db: has failed over" echo "$printed"
+says "after telling a terminal that the volume has failed over" "db: has failed over" echo "$printed"
 finish

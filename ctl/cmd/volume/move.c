@@ -162,7 +162,7 @@ static int follow(struct follower *f, struct err *e)
     if (rc < 0 || f->error[0] != '\0')
         return rc;
     /* The tasks may depend on a service whose volume is on the same lost host. */
-    if (is_failover(f->operation))
+    if (is_failover(f->operation) && f->screen.terminal != NULL)
         screen_say(&f->screen, name_of(f->volume),
                    "has failed over; if its tasks keep waiting, 'ctl status' says why");
     rc = client_sleep(f->c->client, TASKS_LOOK_MS, e); /* the leader has yet to replace the tasks */
