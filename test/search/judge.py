@@ -98,6 +98,14 @@ def have_failed_for(requests, seconds, now):
             and mostly_fail(between(requests, starts[-1])[-3:]))
 
 
+def calls_all_well(result):
+    """Judges `status` or `why` in an outage. Scripts rely on the status 0 for a service that a user has stopped."""
+    if result.words != ['status']:
+        return result.status == 0
+    return (result.status == 0 and not re.search('but .* stopped: ', result.text)
+            or result.status == 3 and 'problem' not in result.text)
+
+
 # ---- data and code ----
 
 def lost_entries(due, listing, stores):
@@ -140,7 +148,10 @@ def made_worse(requests, entries, last_event, now):
         moment = started(entry)
         before = between(requests, moment - 10, moment - 0.5)[-5:]
         is_settled = last_event <= moment < now - 2 * PATIENCE_S
-        if is_settled and len(before) == 5 and not failures(before) and mostly_fail(after):
+        # Only a rollback changes the version. Otherwise the errors of another one come from the team's release.
+        failing = {request.version for request in failures(after)}
+        is_new = entry['Type'] != 'release' and not failing & {'', *(request.version for request in before)}
+        if is_settled and len(before) == 5 and not failures(before) and mostly_fail(after) and not is_new:
             return f'visitors were served until "{entry["Text"]}", and in the end {describe(after)}'
 
 

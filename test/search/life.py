@@ -112,9 +112,11 @@ class Life(Steps):
         [status] = self.laptop.ask('status', '--since', '1h')
         return [entry for entry in status['Timeline']['Entries'] if entry['Stack'] in ('', self.name)]
 
-    def diagnose(self):
+    def diagnose(self, answer=''):
+        """With an answer, the commands run at a terminal."""
         routed = f'{self.name}_{self.app["route"].partition(":")[0]}'
-        return [self.laptop.run(*words, seconds=30 * self.lab.patience) for words in (['status'], ['why', routed])]
+        return [self.laptop.run(*words, answer=answer, seconds=30 * self.lab.patience)
+                for words in (['status'], ['why', routed])]
 
     # ---- the rules that need questions ----
 
@@ -130,9 +132,7 @@ class Life(Steps):
             if not is_outage():
                 continue
             began = time.time()
-            content = [result for result in self.diagnose()
-                       if result.status == 0 or result.words == ['status'] and result.status == 3
-                       and 'problem' not in result.text]
+            content = list(filter(judge.calls_all_well, self.diagnose(answer='n')))
             asked = time.time()
             self.wait(20, lambda: self.requests(asked))
             for result in content * (judge.mostly_fail(self.requests(asked)) and self.worked_at < began):

@@ -380,6 +380,7 @@ class Steps:
 
     def reopen(self, *options):
         self.deploy(self.main, *options, seconds=180 * self.lab.patience)
+        self.worked_at = time.time()  # The new services know nothing of the time in which the project was down.
         self.is_closed = self.scene.is_safe = False
 
     def do_down(self, volumes='', up_first=''):
@@ -441,7 +442,7 @@ class Steps:
         # A released volume that its host has lost keeps its copies, until the team removes it as the refusal says.
         refusals = self.ctl('volume', 'prune', '--force', '--yes').text
         for name, host in re.findall(r'volume (\S+) is not available on node (\S+), .* nobody needs it', refusals):
-            self.must('volume', 'rm', '--yes', f'{name}@{host}')
+            self.must('volume', 'rm', '--force', '--yes', f'{name}@{host}')
         for options in ([], ['--anonymous'], ['--deleted']):
             self.must('volume', 'prune', '--force', '--yes', *options)
         self.must('image', 'prune', '--force')

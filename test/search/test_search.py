@@ -76,6 +76,20 @@ class Rules(unittest.TestCase):
         self.assertIsNone(judge.made_worse(traffic((60, '500')), rollback, T, T + 60))
         self.assertIsNone(judge.made_worse(traffic((20, '201'), (10, '500'), (30, '201')), rollback, T, T + 60))
 
+    def test_errors_of_a_new_version_are_blamed_only_on_a_rollback(self):
+        worse, fit = traffic((20, '201'), (40, '500')), [entry(20, 'verdict', 'node m1 became fit again')]
+        self.assertIn('fit again', judge.made_worse(worse, fit, T, T + 60))
+        for request in judge.failures(worse):
+            request.version = '2'
+        self.assertIsNone(judge.made_worse(worse, fit, T, T + 60))
+        self.assertTrue(judge.made_worse(worse, [entry(20, 'release', 'project shop was rolled back')], T, T + 60))
+
+    def test_status_may_exit_with_0_in_an_outage_only_if_it_names_a_stopped_service(self):
+        stopped = (0, 'No problem is known, but 1 service is stopped: shop_front.')
+        self.assertTrue(judge.calls_all_well(printed((0, 'The cluster is healthy: 3 nodes, 5 services.'))))
+        self.assertFalse(judge.calls_all_well(printed(stopped)))
+        self.assertTrue(judge.calls_all_well(printed(stopped, words=('why', 'shop_front'))))
+
     def test_status_is_asked_only_in_an_outage_that_goes_on(self):
         self.assertTrue(judge.have_failed_for(traffic((10, '201'), (40, '500')), 30, T + 50))
         self.assertFalse(judge.have_failed_for(traffic((25, '201'), (25, '500')), 30, T + 50))
