@@ -73,6 +73,9 @@ static void look_at_release(const struct release_look *l, struct findings *x)
             x->unrepaired =
                 arena_printf(l->arena, "%s is still paused", object_name(&m->service->base));
     }
+    /* The counts lag behind a crash, which may also come only after the deployment. */
+    EACH_MEMBER (m, l)
+        l->release->corrected |= release_member_replaces_crashes(l, m);
     release_look_at_trial(l, &x->facts);
     if (release_is_under_way(l))
         w->step_ms = l->env->now_ms;

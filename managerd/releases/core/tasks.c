@@ -5,6 +5,7 @@
 #include "common/model/service.h"
 #include "common/model/task.h"
 #include "common/text.h"
+#include "managerd/model/release.h"
 #include "managerd/model/way_back.h"
 #include "managerd/releases/core/look.h"
 
@@ -77,6 +78,22 @@ bool release_member_ails(const struct release_look *l, const struct release_memb
         crashes += task_failed(t) && t->status->applied_at > l->release->started_at - CRASHES_NS;
     }
     return !served || crashes > 1;
+}
+
+bool release_member_replaces_crashes(const struct release_look *l, const struct release_member *m)
+{
+    const Skep__Revision *proven = release_completed_by(l->env->store, m->service, UINT64_MAX);
+    bool matters = false, crashed = false;
+    struct store_iter it;
+
+    if (proven == NULL || !m->changed || m->runs_once)
+        return false;
+    EACH_TASK (t, l, m, it) {
+        matters |= service_gets_requests(m->service->spec, t);
+        crashed |= task_failed(t) && t->spec_version > proven->spec_version &&
+                   !has_version(l, t, m->service->spec);
+    }
+    return matters && crashed;
 }
 
 static bool waits_for_trial(const struct release_look *l, const struct release_member *m)

@@ -458,3 +458,28 @@ TEST_LOOP(a_trial_does_not_hold_up_the_repair_that_waits_for_it, 0, 3)
     ck_assert_uint_eq(failing_percent(), 0);
     ends_as(RELEASE(PASSED), "");
 }
+
+/* The broken version still serves at the deployment. Its first crash comes just before or after. */
+TEST_LOOP(a_repair_is_not_blamed_for_the_crashes_of_an_unfinished_update, 0, 2)
+{
+    unsigned count;
+
+    per_second = 10;
+    send("store", "store:1", STORE);
+    ends_as(RELEASE(PASSED), "");
+    protect(false);
+    send("web", "web:2", WEB " update.parallelism=0 update.monitor=60s task.restart.delay=600s");
+    visit(3);
+    protect(true);
+    ck_assert_uint_eq(replicas_of("web:2"), 2);
+    if (_i == 0)
+        ck_assert(world_task_end(w, serving("web:2", &count)->id, SKEP__TASK_STATE__TASK_FAILED));
+    world_run_ms(w, 300);
+    send("store", "store:2", STORE);
+    send("web", "web:3", WEB AFTER_STORE);
+    world_run_ms(w, 300);
+    for (const Skep__Task *t; (t = serving("web:2", &count)) != NULL; world_run_ms(w, 100))
+        ck_assert(world_task_end(w, t->id, SKEP__TASK_STATE__TASK_FAILED));
+    ends_as(RELEASE(PASSED), "");
+    ck_assert_uint_eq(replicas_of("web:3"), 2);
+}
