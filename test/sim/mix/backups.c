@@ -67,16 +67,40 @@ static bool has_move(const struct store *s)
     return false;
 }
 
-/* If a restore has replaced only a part, the services refuse to start, and the manual says "Run the
- * restore again" (docs/reference/restores.md). Any of its volumes takes the others along. */
+/* Returns a volume of the service that its host has replaced in a step that counts as failed. */
+static const char *replaced_unreported(struct life *l, const Skep__Service *service)
+{
+    EACH_OBJECT (Skep__BackupRun, run, l->world.store, SKEP__KIND__KIND_BACKUP_RUN) {
+        for (size_t i = 0; i < run->n_steps; i++) {
+            const Skep__BackupStep *step = run->steps[i];
+
+            if (step->action != BACKUP_ACTION(ACTIVATE) || step->state != BACKUP_STATE(FAILED) ||
+                !text_list_has(step->service_ids, step->n_service_ids, service->id))
+                continue;
+            const char *name = step->snapshot->item->name;
+            const Skep__Volume *v = disks_claimed(l->disks, name);
+            const struct folder *f =
+                v != NULL ? disks_folder(l->disks, v->holder->node_id, name, "") : NULL;
+
+            if (f != NULL && strcmp(f->content.identity.s, step->copy_id) == 0)
+                return name;
+        }
+    }
+    return NULL;
+}
+
+/* If a restore has replaced only a part, or a host could not report that it has replaced a volume,
+ * no task starts, and the manual says "Run the restore again" (docs/reference/restores.md). Any of
+ * its volumes takes the others along. */
 void mix_backups_repeat_restore(struct life *l, const Skep__Service *service)
 {
     const Skep__BackupRun *run = restore_holding(l->world.store, service);
+    const char *name =
+        run != NULL ? run->steps[0]->snapshot->item->name : replaced_unreported(l, service);
 
-    if (run == NULL)
+    if (name == NULL)
         return;
-    const char *name = arena_strdup(&l->arena, run->steps[0]->snapshot->item->name);
-
+    name = arena_strdup(&l->arena, name);
     /* The refusal of a restore during a move tells the operator to wait. */
     for (uint64_t ms = 0; has_move(l->world.store) && ms < RUN_MS_MAX; ms += 100)
         world_run_ms(&l->world, 100);

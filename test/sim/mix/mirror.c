@@ -320,7 +320,7 @@ static void give_up_host(struct life *l, const char *mirror_id)
     accident_join_again(l->disks, host, false);
 }
 
-static bool status_names_leftover(struct life *l, const Skep__Mirror *m)
+static bool status_says(struct life *l, const Skep__Mirror *m, const char *advice)
 {
     const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
     const struct problem_facts facts = { .store = l->world.store,
@@ -332,9 +332,24 @@ static bool status_names_leftover(struct life *l, const Skep__Mirror *m)
     problems_check(&all, &facts);
     for (size_t i = 0; i < all.list->n_open; i++)
         found |= strcmp(all.list->open[i]->id, m->id) == 0 &&
-                 strstr(all.list->open[i]->detail, "delete its leftover disk") != NULL;
+                 strstr(all.list->open[i]->detail, advice) != NULL;
     problems_deinit(&all);
     return found;
+}
+
+/* Restored managers know a lost mirror again that was pruned after their backup. They keep it while
+ * a volume lists a copy on it, because its disk may only be unmounted. */
+static bool prune_again(struct life *l, const Skep__Mirror *m)
+{
+    for (unsigned i = 0; i < DISKS_HOSTS; i++) {
+        if (drbd_block(l->mirror.drbd, i, m->id) != NULL)
+            return false;
+    }
+    if (!mix_judges_leftovers(l) || !status_says(l, m, "until 'ctl volume prune'"))
+        return false;
+    life_tell(l, "prune the volumes, for mirror %s", object_name(&m->base));
+    disks_prune(l->disks);
+    return true;
 }
 
 void mix_mirror_follow_advice(struct life *l)
@@ -345,8 +360,10 @@ void mix_mirror_follow_advice(struct life *l)
         const bool went_back = active != NULL && active->went_back != NULL;
         const bool has_no_copy = active != NULL && m->formatted && !m->in_doubt && !active->whole;
 
-        if (m->in_doubt && mirrors_is_lost(l->world.store, m) && status_names_leftover(l, m) &&
-            delete_leftovers(l, id_from_str(m->id).s))
+        if (m->in_doubt && mirrors_is_lost(l->world.store, m) &&
+            ((status_says(l, m, "delete its leftover disk") &&
+              delete_leftovers(l, id_from_str(m->id).s)) ||
+             prune_again(l, m)))
             return; /* the store has changed */
         if ((on.count == 0 && !went_back && !has_no_copy &&
              !mirrors_may_hide_data(l->world.store, m)) ||

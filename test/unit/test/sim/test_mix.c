@@ -438,6 +438,21 @@ TEST(a_take_back_leaves_a_migration_whose_former_version_hangs)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10064316132648886), NULL).broken, "");
 }
 
+TEST(a_repair_is_deployed_while_the_broken_version_begins_to_crash)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10043964806404839), NULL).broken, "");
+}
+
+TEST(a_restore_that_has_replaced_a_volume_unreported_can_be_repeated)
+{
+    ck_assert_str_eq(mix_run_mirrors(UINT64_C(10077109799770068), NULL).broken, "");
+}
+
+TEST(a_lost_mirror_that_restored_managers_know_again_goes_with_the_next_prune)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10072207101610236), NULL).broken, "");
+}
+
 TEST(a_trial_does_not_block_the_repair_that_waits_for_it)
 {
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10049651967480069), NULL).broken, "");
