@@ -59,7 +59,7 @@ const char *last_lines_print(struct ctl *c, const char *task_id)
 void last_lines_advise(struct ctl *c, const struct strings *service_ids)
 {
     const Skep__ProblemListResponse *list = NULL;
-    const Skep__Problem *next = NULL, *any = NULL, *update = NULL;
+    const Skep__Problem *next = NULL, *any = NULL, *with_data = NULL;
     struct err e = { 0 };
 
     /* The leader keeps its list for a moment, so that may be from before the failure. */
@@ -69,12 +69,12 @@ void last_lines_advise(struct ctl *c, const struct strings *service_ids)
         if (!strings_has(service_ids, list->open[i]->id))
             continue;
         next = problem_to_follow(next, any = list->open[i]);
-        if (text_after(any->code, "update-") != NULL)
-            update = problem_to_follow(update, any);
+        if (strstr(any->explanation, "--with-data") != NULL) /* never a problem's own command */
+            with_data = any;
     }
     (void)fflush(c->out);
-    if (update != NULL && c->backup_id != NULL) /* it names the return with data */
-        (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, update->explanation));
+    if (with_data != NULL)
+        (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, with_data->explanation));
     if (next != NULL)
         (void)fprintf(c->err, PROBLEM_NEXT "%s\n", problem_safe(&c->arena, next->command));
     else if (any != NULL && c->err_terminal != NULL) /* a leader of 0.6.0 gives no commands */

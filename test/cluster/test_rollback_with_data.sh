@@ -1,6 +1,7 @@
 #!/bin/bash
-# A release that runs a migration is backed up first, also by a deployer. After failed releases, the advice returns to the
-# code and the data from before the first of them. A stack gets the backup for a changed image.
+# A release that runs a migration is backed up first, also by a deployer. After failed releases, a rollback returns to the
+# code and the data from before them. It is advised only if the former version fails.
+# A stack gets the backup for a changed image.
 # lab: own
 # seconds: 240
 . "$(dirname "$0")/lib/test.sh"
@@ -21,7 +22,7 @@ services:
   app:
     image: busybox
     command: >
-      sh -c 'echo $RELEASE >>/data/schemas; cat /data/note >/tmp/found;
+      sh -c 'echo $RELEASE >>/data/schemas; grep -x 5 /data/schemas && exit 1; cat /data/note >/tmp/found;
       trap "sleep 3; exit" TERM; touch /tmp/started; sleep 3600 & wait'
     restart: always
     network_mode: none
@@ -40,11 +41,13 @@ refuses "without a repository, nothing is deployed" 'nothing was deployed.*--no-
 check "configure" ctl backup configure "${access[@]}" --schedule off --keep last=1
 says "a dry run announces the backup" 'Would back up wiki' project_up wiki --dry-run
 same "and changes nothing" 1 "$(ctl stack history --format '{{.Revision}}' wiki)"
-refuses "a failed release names the return" 'rollback --to 1 --with-data wiki' project_up wiki
+refuses "a migration fails" 'migrate' remember project_up wiki
+says_not "which gives up no writes" 'with-data' said
 give_note wiki_app after
 release 3
-refuses "so does its failed correction" 'rollback --to 1 --with-data wiki' project_up wiki
-check "and the problem, with the later backup" has_problem '.*rollback --to 1 --with-data wiki.*has later writes'
+refuses "so does its correction" 'migrate' project_up wiki
+check "that is a problem" has_problem 'update-'
+says_not "but none of the data, while the former version runs" 'with-data' problems
 refuses "a script needs --yes" 'gives up all writes since' ctl stack rollback --to 1 --with-data wiki </dev/null
 refuses "the present revision has no backup" 'made no backup' ctl stack rollback --to 3 --with-data --yes wiki
 check "the return" ctl stack rollback --to 1 --with-data --yes wiki
@@ -77,11 +80,14 @@ refuses "or deploy meanwhile" 'being rolled back' project_up wiki --no-backup
 eventually 90 "and ends without its client" started_with wiki_app second
 
 # Here the migration succeeds, and the judge of a protected project sees the application fail.
-# shellcheck disable=SC2016 # Compose expands it
-sed -i 's/^x-skep: {/&protect: true, /; s/cat .data.note/test $RELEASE != 5 || exit; &/' "$outside/wiki/compose.yaml"
+sed -i 's/^x-skep: {/&protect: true, /' "$outside/wiki/compose.yaml"
 release 5
-refuses "a protected release names the return too" 'rollback --to 6 --with-data wiki' project_up wiki
-says "as does why" 'rollback --to 6 --with-data wiki' eval 'ctl why wiki_app || true'
+refuses "a protected release names the plain rollback" 'Next: ctl .* rollback' remember project_up wiki
+says_not "and no other" 'with-data' said
+check "that rollback" ctl service rollback -d wiki_app
+eventually 60 "the former version fails too, so the return is named" has_problem '.*rollback --to 6 --with-data wiki'
+why_names_return() { { ctl why wiki_app || true; } | grep -e 'rollback --to 6 --with-data wiki'; }
+eventually 60 "also by why" why_names_return
 check "that return" ctl stack rollback --to 6 --with-data --yes wiki
 eventually 60 "serves the former data" started_with wiki_app second
 same "untouched" 1 "$(in_keeper wiki_app 'sort -u /data/schemas')"

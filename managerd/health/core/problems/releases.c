@@ -10,6 +10,7 @@
 #include "common/text_list.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/release.h"
+#include "managerd/model/spec.h"
 #include "managerd/model/way_back.h"
 #include "managerd/store/revisions.h"
 #include "proto/control.pb-c.h"
@@ -92,6 +93,21 @@ static bool holds_open_migration(const struct store *s, const Skep__HistoryEntry
     return false;
 }
 
+/* A stack's history calls the rollback of a single service an update. */
+static bool is_service_rollback(const struct store *s, const Skep__HistoryEntry *e)
+{
+    for (size_t i = 0; i < e->n_members; i++) {
+        const Skep__History *own = revisions_of_service(s, e->members[i]->service_id);
+
+        for (size_t k = 0; own != NULL && k < own->n_entries; k++) {
+            if (own->entries[k]->batch == e->batch &&
+                own->entries[k]->cause == SKEP__HISTORY_ENTRY__CAUSE__ROLLBACK)
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Returns the last revision that did not fail and whose data a release has backed up, or 0. The
  * search ends at a return with data, and at a user's release without a backup. */
 static uint64_t find_served(const struct store *s, const Skep__History *h)
@@ -103,20 +119,44 @@ static uint64_t find_served(const struct store *s, const Skep__History *h)
         if (revisions_backup_of(h, e->number) != NULL && !revision_holds_failure(h, e) &&
             !holds_open_migration(s, e))
             return e->number;
-        if (e->restores != 0 ? e->backup_id[0] != '\0' : lacks_backup && !e->scaling)
+        if (e->restores != 0 ? e->backup_id[0] != '\0'
+                             : lacks_backup && !e->scaling && !is_service_rollback(s, e))
             break;
     }
     return 0;
 }
 
+/* A failed release says nothing about the data. Only a former version that fails on it does. */
+static bool former_version_fails(const struct scan *s, const Skep__Service *service,
+                                 bool fails_requests)
+{
+    CLEANUP_ARENA struct arena a = { 0 };
+    const struct verdict v = store_verdict(&a, s->store, service, s->now_ns);
+    const Skep__Project *p = protected_service(s->store, service->spec);
+    const bool blocked = v.update == UPDATE_BLOCKED, paused = v.update == UPDATE_FAILED;
+    bool fails = fails_requests;
+
+    if (paused && p != NULL && p->release != NULL && p->release->rollback == ROLLBACK(UNDONE))
+        return true; /* the judge has seen it fail */
+    for (const struct verdict_replica *r = v.replicas; r < v.replicas + v.replica_count; r++)
+        fails |= (r->state == REPLICA_UNHEALTHY || r->state >= REPLICA_RESTARTING) &&
+                 r->outdated == blocked && r->cause.task->spec_version == r->task->spec_version;
+    return fails &&
+           (blocked || (service_in_rollback(service) &&
+                        (paused || s->now_ns - service->update_status->started_at < RECENT_NS)));
+}
+
 /* It gives up writes, so it is never the problem's own command. */
-void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service)
+void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+                           bool fails_requests)
 {
     CLEANUP_ARENA struct arena a = { 0 };
     const char *stack = revisions_stack_name(service->spec);
-    const Skep__History *h = stack != NULL && s->offer_cost < OFFER_COST_MAX
-                                 ? revisions_assemble(s->store, stack, &a)
-                                 : NULL;
+
+    if (stack == NULL || s->offer_cost >= OFFER_COST_MAX || service->update_status == NULL ||
+        !former_version_fails(s, service, fails_requests))
+        return;
+    const Skep__History *h = revisions_assemble(s->store, stack, &a);
     const uint64_t served = find_served(s->store, h);
     const Skep__HistoryEntry *next = revisions_backup_of(h, served);
     char time[TEXT_TIME_MAX];

@@ -13,6 +13,7 @@
 #include "managerd/https/core/traffic/findings.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
+#include "managerd/model/way_back.h"
 
 enum { SERVICES_MAX = 12, LOGGED_MAX = 6, KILL_CLUE_MS = 60 * 1000 };
 
@@ -186,6 +187,13 @@ static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
     scan_refer(s, p, "ctl why %s", object_name(clue.object));
 }
 
+static bool is_migration(const struct store *s, const ProtobufCMessage *object)
+{
+    const Skep__Service *service = store_service(s, object_id(object));
+
+    return service != NULL && way_back_is_awaited(s, service->spec);
+}
+
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
                           const Skep__RouteTraffic *r)
 {
@@ -195,6 +203,9 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
 
     if (clue.object != NULL)
         follow_clue(s, p, clue);
+    /* Any other fault explains the failures better than the data does. */
+    if (r->passed_on && (clue.object == NULL || is_migration(s->store, clue.object)))
+        name_return_with_data(s, p, service, true);
     if (clue.object != NULL || !r->passed_on)
         return;
     scan_explain(s, p, "The cause is not known");

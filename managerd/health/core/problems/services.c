@@ -74,9 +74,6 @@ static Skep__Problem *report(struct scan *s, enum problem_code code, const char 
             arena_printf(s->arena, "%.*s.", (int)(ways_out - p->explanation), p->explanation);
     if (code == PROBLEM_UPDATE_FAILED)
         offer_rollback(s, p, store_service(s->store, s->id));
-    if (code == PROBLEM_UPDATE_FAILED || code == PROBLEM_UPDATE_ROLLED_BACK ||
-        code == PROBLEM_UPDATE_BLOCKED)
-        name_return_with_data(s, p, store_service(s->store, s->id));
     scan_refer(s, p, "ctl why %s", s->name);
     p->started_at = cause->since_ns;
     return p;
@@ -209,6 +206,7 @@ void find_in_service(struct scan *s, const void *object)
     if (health == HEALTH_FAULTY) {
         Skep__Problem *p = report_fault(s, service, &v);
 
+        name_return_with_data(s, p, service, false);
         if (v.state == VERDICT_FAILED || (v.state == VERDICT_UPDATE_FAILED && v.running == 0))
             p->severity = SKEP__PROBLEM__SEVERITY__CRITICAL;
         return;

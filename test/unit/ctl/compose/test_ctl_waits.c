@@ -24,7 +24,6 @@ struct ending {
 static Skep__ProblemListResponse *problems, *stale_problems;
 static Skep__LogsReadResponse *logs;
 static bool at_terminal;
-static const char *backup_id;
 
 static bool service_waits(struct ctl *c, const Skep__Service *s, enum command command)
 {
@@ -90,7 +89,6 @@ static struct ending wait_in(const struct situation *s, enum command command)
     struct ctl c = { .out = out, .err = out, .client = fake_client(&k), .now_ns = FAKE_NOW_NS };
 
     c.err_terminal = at_terminal ? out : NULL;
-    c.backup_id = backup_id;
     k.stale_problems = (const ProtobufCMessage *)TAKE_PTR(stale_problems);
     for (size_t i = 0; i < o->count; i++)
         k.objects[k.object_count++] = o->all[i];
@@ -251,12 +249,10 @@ TEST(a_release_with_a_backup_names_the_return_also_beside_failing_requests)
     problems = MESSAGE_NEW(&a, problem_list_response);
     spec_set_all(&problems->base, &a,
                  "open[0].code=requests-failing open[0].command=logs open[1].command=why "
-                 "open[1].code=update-rolled-back open[1].explanation=with-data");
+                 "open[1].code=update-rolled-back open[1].explanation=--with-data");
     problems->open[0]->id = problems->open[1]->id = situation_build(&a, &s)->service->id;
-    backup_id = "b";
     const struct ending end = wait_in(&s, UP_WAIT);
 
-    backup_id = NULL;
     problems = NULL;
     ck_assert_msg(strstr(end.text, "with-data\nNext: logs\n") != NULL, "%s", end.text);
 }

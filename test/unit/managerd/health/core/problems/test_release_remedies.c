@@ -13,8 +13,7 @@
 
 FIXTURE(open_shop, close_shop);
 
-/* Returns the service's problem, or NULL. */
-static const Skep__Problem *problem(const char *name, const char *code)
+static const Skep__ProblemListResponse *open_problems(void)
 {
     const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
     const struct problem_facts facts = { .store = w->store,
@@ -22,19 +21,26 @@ static const Skep__Problem *problem(const char *name, const char *code)
                                          .now_ms = w->now_ms,
                                          .health = &health,
                                          .traffic = &traffic };
-    const Skep__Problem *found = NULL;
     struct problems all = { 0 };
 
     traffic_advance(&traffic, w->now_ms);
     problems_check(&all, &facts);
-    for (size_t i = 0; i < all.list->n_open; i++) {
-        const Skep__Problem *p = all.list->open[i];
+    const ProtobufCMessage *list = message_clone_arena(&arena, &all.list->base);
 
-        if (strcmp(p->name, name) == 0 && strcmp(p->code, code) == 0)
-            found = (const Skep__Problem *)message_clone_arena(&arena, &p->base);
-    }
     problems_deinit(&all);
-    return found;
+    return (const Skep__ProblemListResponse *)list;
+}
+
+/* Returns the service's problem, or NULL. */
+static const Skep__Problem *problem(const char *name, const char *code)
+{
+    const Skep__ProblemListResponse *list = open_problems();
+
+    for (size_t i = 0; i < list->n_open; i++) {
+        if (strcmp(list->open[i]->name, name) == 0 && strcmp(list->open[i]->code, code) == 0)
+            return list->open[i];
+    }
+    return NULL;
 }
 
 static const Skep__Problem *advises(const char *name, const char *code, const char *command)
@@ -293,30 +299,108 @@ static uint64_t last_revision(void)
     return h->entries[h->n_entries - 1]->number;
 }
 
-static void returns_with_data_to(uint64_t number, const char *name, bool names_later_backup)
+/* Returns the explanation that names the rollback with data, or "". */
+static const char *data_advice(void)
 {
-    const Skep__Problem *p = problem(name, "update-failed") ?: problem(name, "update-rolled-back");
+    const Skep__ProblemListResponse *list = open_problems();
 
-    ck_assert_ptr_nonnull(p);
-    contains(p->explanation, arena_printf(&arena, "--to %d --with-data", (int)number));
-    ck_assert_int_eq(strstr(p->explanation, "Backup backup2 has") != NULL, names_later_backup);
+    for (size_t i = 0; i < list->n_open; i++) {
+        if (strstr(list->open[i]->detail, "--with-data") != NULL)
+            return list->open[i]->explanation;
+    }
+    return "";
 }
+
+static void visit_without_data_advice(int seconds)
+{
+    for (int i = 0; i < seconds; i++) {
+        visit(1);
+        ck_assert_str_eq(data_advice(), "");
+    }
+}
+
+static void returns_with_data_to(uint64_t number, bool names_later_backup)
+{
+    contains(data_advice(), arena_printf(&arena, "--to %d --with-data", (int)number));
+    ck_assert_int_eq(strstr(data_advice(), "Backup backup2 has") != NULL, names_later_backup);
+}
+
+static void fail_requests(void)
+{
+    noise_percent = 100;
+    visit(20);
+}
+
+#define TAKEN_BACK WEB " update.failure_action=FAILURE_ROLLBACK"
 
 TEST_LOOP(a_version_that_was_taken_back_to_keeps_its_writes, 0, 2)
 {
     const uint64_t first = last_revision();
 
     protect(_i == 0);
-    send_after(1, "worker", "crash-1:2", _i == 0 ? "" : "update.failure_action=FAILURE_ROLLBACK");
-    visit(120);
-    has_image("worker", "worker:1");
-    returns_with_data_to(first, "worker", false);
+    send_after(1, "web", "crash-1:2", _i == 0 ? WEB : TAKEN_BACK);
+    visit_without_data_advice(120);
+    has_image("web", "web:1");
+    fail_requests();
+    returns_with_data_to(first, false);
     const uint64_t served = last_revision();
 
     protect(false);
-    send_after(2, "worker", "crash-1:3", "");
-    visit(30);
-    returns_with_data_to(served, "worker", false);
+    send_after(2, "web", "crash-1:3", TAKEN_BACK);
+    visit(60);
+    returns_with_data_to(served, false);
+}
+
+TEST(a_failed_migration_gives_up_no_writes_until_the_former_version_fails)
+{
+    send("migrate", "exit-1:1", ONCE);
+    send("web", "web:2", WEB AFTER);
+    ends_as(RELEASE(PASSED), "");
+    const uint64_t first = last_revision();
+
+    send_after(1, "migrate", "crash-1:2", ONCE);
+    send_after(1, "web", "web:3", WEB AFTER);
+    visit_without_data_advice(120);
+    ck_assert_ptr_nonnull(problem("migrate", "update-failed"));
+    fail_requests();
+    returns_with_data_to(first, false);
+    noise_percent = 0;
+    visit(120);
+    visit_without_data_advice(1);
+}
+
+TEST(a_former_version_that_crashes_after_a_rollback_gets_the_return)
+{
+    protect(false);
+    deploy("worker", "crash-50:2", "");
+    const uint64_t first = last_revision();
+
+    send_after(1, "worker", "crash-1:3", "");
+    visit_without_data_advice(30);
+    store_tx_author(w->tx, "ann", 2);
+    ck_assert_int_eq(world_service_update(w, "worker", NULL), 0);
+    visit_without_data_advice(40);
+    for (int i = 0; i < 120 && data_advice()[0] == '\0'; i++)
+        visit(1);
+    returns_with_data_to(first, false);
+}
+
+TEST(an_outage_long_after_a_rollback_gives_up_no_writes)
+{
+    send_after(1, "web", "crash-1:2", WEB);
+    visit(120);
+    w->wall_ns += 2 * 3600 * TEXT_NS_PER_S;
+    fail_requests();
+    ck_assert_ptr_nonnull(problem("web", "requests-failing"));
+    visit_without_data_advice(1);
+}
+
+/* Ends a series of releases with one that is rolled back to a version whose requests fail. */
+static void fail_both_versions(int backup)
+{
+    send_after(backup, "web", "crash-1:9", TAKEN_BACK);
+    visit(60);
+    fail_requests();
 }
 
 TEST(a_return_past_two_failed_releases_names_the_later_backup)
@@ -326,9 +410,8 @@ TEST(a_return_past_two_failed_releases_names_the_later_backup)
     protect(false);
     send_after(1, "worker", "crash-1:2", "");
     visit(30);
-    send_after(2, "worker", "crash-1:3", "");
-    visit(30);
-    returns_with_data_to(first, "worker", true);
+    fail_both_versions(2);
+    returns_with_data_to(first, true);
 }
 
 TEST(a_rollback_that_was_undone_is_no_place_to_return_to)
@@ -345,7 +428,7 @@ TEST(a_rollback_that_was_undone_is_no_place_to_return_to)
     await_rollback();
     ends_as(RELEASE(FAILED), "worker");
     visit(60);
-    returns_with_data_to(first, "worker", false);
+    returns_with_data_to(first, false);
 }
 
 #define RETRIED                                                                                    \
@@ -361,9 +444,8 @@ TEST(a_migration_that_is_still_retried_is_no_place_to_return_to)
 
     send_after(1, "migrate", "crash-8:2", RETRIED);
     visit(30);
-    send_after(2, "worker", "crash-1:2", "");
-    visit(30);
-    returns_with_data_to(first, "worker", true);
+    fail_both_versions(2);
+    returns_with_data_to(first, true);
 }
 
 TEST(half_of_an_interrupted_release_is_no_place_to_return_to)
@@ -371,11 +453,10 @@ TEST(half_of_an_interrupted_release_is_no_place_to_return_to)
     const uint64_t first = last_revision();
 
     protect(false);
-    send_after(1, "web", "web:2", WEB);
+    send_after(1, "worker", "worker:2", "");
     send("extra", "extra:1", "");
-    send_after(1, "worker", "crash-1:2", "");
-    visit(30);
-    returns_with_data_to(first, "worker", false);
+    fail_both_versions(1);
+    returns_with_data_to(first, false);
 }
 
 TEST(a_release_without_a_backup_gets_no_return_with_data)
@@ -384,6 +465,8 @@ TEST(a_release_without_a_backup_gets_no_return_with_data)
     send_after(1, "worker", "worker:2", "");
     visit(30);
     store_tx_author(w->tx, "ann", 2);
-    deploy("worker", "crash-1:3", "");
-    ck_assert_ptr_null(strstr(problem("worker", "update-failed")->explanation, "--with-data"));
+    deploy("web", "crash-1:3", TAKEN_BACK);
+    fail_requests();
+    ck_assert_ptr_nonnull(problem("web", "requests-failing"));
+    visit_without_data_advice(1);
 }
