@@ -1,5 +1,5 @@
 #!/bin/bash
-# Data that `volume undelete` brings back keeps its backups, and is no problem.
+# Data that `volume undelete` brings back keeps its backups, and is no problem. Nor is the undo of a restore.
 # lab: own
 # seconds: 50
 . "$(dirname "$0")/lib/test.sh"
@@ -35,6 +35,14 @@ says_not "which raises no alarm" 'other data' ctl backup run pics
 refuses "a pipe cannot say yes" 'pics is protected' piped_yes
 check "--yes can" ctl backup rm --yes pics_up
 says "the good backup stays" "$real" ctl backup ls -q pics_up
+
+check "a restore" ctl backup restore --volume pics_up --yes
+give_note pics_web restored
+check "a backup of its data" ctl backup run pics
+check "the undo" ctl volume failover pics_up --from "$(ctl volume inspect pics_up | jq -r '.[0].Copies | max_by(.TakenAt).ID')"
+eventually 60 "brings the former data back" started_with pics_web real
+says_not "and raises no alarm either" 'other data' ctl backup run pics
+check "nor a problem" is_calm
 
 project_file pics <<'END'
 x-skep: {protect: true}

@@ -1,12 +1,15 @@
 /* Keeps the repository's record of how the backups of each item stand. */
 #include <string.h>
 
+#include "common/text_list.h"
 #include "managerd/backups/core/identity.h"
 #include "managerd/backups/core/internal.h"
 #include "managerd/backups/core/words.h"
+#include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 
-enum { NOTES_MAX = 20 }; /* the list of problems has all */
+enum { NOTES_MAX = 20 };        /* the list of problems has all */
+enum { REFRESHES_MAX = 10000 }; /* between two backups */
 
 Skep__BackupRecord *backup_record_find(const Skep__BackupRepository *repository, const char *path)
 {
@@ -52,6 +55,32 @@ static Skep__BackupRecord *record_of(const struct backup_pass *p, const Skep__Ba
                                   : NULL;
 }
 
+/* Tells whether an operator has given v a copy's data after this time, and v still has that. Both
+ * a failover and any later data raise the generation to the clock; a refresh adds only one. */
+static bool has_chosen_data(const Skep__Volume *v, int64_t since)
+{
+    const Skep__VolumeOperation *op = v != NULL ? v->last_move : NULL;
+
+    return op != NULL && op->forced && op->error[0] == '\0' && op->ended_at > since &&
+           volume_generation_max(v) < (uint64_t)(op->ended_at / TEXT_NS_PER_MS) + REFRESHES_MAX;
+}
+
+/* The undo of a restore is no accident, nor is the change of the dump that follows from it. */
+static bool was_chosen(const struct backup_pass *p, const Skep__BackupSnapshot *snapshot,
+                       const Skep__BackupSnapshot *former)
+{
+    const struct backup_item *own = backup_items_get(&p->all, snapshot->item->path);
+
+    for (const struct backup_item *it = p->all.items; it < p->all.items + p->all.count; it++) {
+        if ((it == own ||
+             (own->item->type == ITEM(DUMP) &&
+              text_list_has(it->service_ids, it->service_count, own->service_ids[0]))) &&
+            has_chosen_data(it->volume, former->taken_at))
+            return !backup_has_shrunk(former, snapshot->size_bytes, snapshot->files);
+    }
+    return false;
+}
+
 /* Of several former ones the largest is named, because the first may have been a mere detour. */
 void backup_record_former(struct backup_pass *p, const Skep__BackupSnapshot *snapshot,
                           const Skep__BackupSnapshot *former)
@@ -62,7 +91,7 @@ void backup_record_former(struct backup_pass *p, const Skep__BackupSnapshot *sna
         return;
     if (record->former != NULL && strcmp(record->former->identity, snapshot->identity) == 0) {
         record->former = NULL;
-    } else if (former->id[0] != '\0' &&
+    } else if (former->id[0] != '\0' && !was_chosen(p, snapshot, former) &&
                (record->former == NULL || record->former->size_bytes < former->size_bytes)) {
         record->former = backup_former_of(p->arena, former);
         record->former->source = former->source;

@@ -532,6 +532,48 @@ TEST_LOOP(the_dump_of_a_restored_volume_continues_after_down_and_up, 0, 2)
     ck_assert_int_eq(item("dumps/pg")->record->former != NULL, _i == 1);
 }
 
+static void restore_and_undo(void)
+{
+    Skep__VolumeFailoverRequest undo = SKEP__VOLUME_FAILOVER_REQUEST__INIT;
+
+    create("pg", DATA "tables backup.dump=pg_dump");
+    ck_assert_str_eq(run(""), "");
+    ck_assert_int_eq(sim_backups_restore(&b, "tables"), 0);
+    (void)finish();
+    run_ms(10000);
+    ck_assert_str_eq(run(""), "");
+    undo.ref = (char *)"tables";
+    undo.from = volume("tables")->copies[0]->id;
+    ck_assert_msg(world_change(w, control_volume_failover, &undo.base) == 0, "%s", w->e.message);
+    run_ms(30000);
+}
+
+TEST(the_undo_of_a_restore_is_no_problem)
+{
+    restore_and_undo();
+    ck_assert_str_eq(run(""), "");
+    ck_assert_str_eq(status_text(&b.arena, w->store, w->wall_ns), "");
+    ck_assert_uint_eq(sim_backups_last(&b, BACKUP_TYPE(BACKUP))->n_notes, 0);
+    for (int day = 0; day < 3; day++)
+        pass_hours(24);
+    ck_assert_str_eq(status_text(&b.arena, w->store, w->wall_ns), "");
+}
+
+TEST(an_undo_does_not_hide_a_later_loss)
+{
+    restore_and_undo();
+    ck_assert_int_eq(world_service_remove(w, "pg"), 0);
+    run_ms(5000);
+    disks_truth(d, "tables")->takes_any = true;
+    disks_truth(d, "tables")->given_up = SIZE_MAX;
+    disks_delete(d, "n0", "tables");
+    run_ms(30000);
+    create("pg", DATA "tables backup.dump=pg_dump");
+    run_ms(30000);
+    ck_assert_str_eq(run(""), "");
+    ck_assert_ptr_nonnull(item("volumes/tables")->record->former);
+}
+
 /* In the second case the service has left that volume behind too. */
 TEST_LOOP(the_warning_of_a_renamed_volume_names_a_restore_that_finds_its_data, 0, 2)
 {
