@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/task.h"
 #include "ctl/json/json.h"
 #include "ctl/model/members.h"
 #include "ctl/ops/mirror_view.h"
+#include "ctl/ops/task.h"
 
 int volume_list(struct context *c, struct objects *ret, struct err *e)
 {
@@ -114,6 +116,39 @@ static bool is_mount_of(const Skep__Service *s, const Skep__Mount *m, const char
             return true;
     }
     return strcmp(m->source, name) == 0;
+}
+
+static bool spec_mounts(const Skep__Service *s, const Skep__ServiceSpec *spec, const char *name)
+{
+    const Skep__ContainerSpec *k = spec->task != NULL ? spec->task->container : NULL;
+
+    for (size_t i = 0; k != NULL && i < k->n_mounts; i++) {
+        if (is_mount_of(s, k->mounts[i], name))
+            return true;
+    }
+    return false;
+}
+
+bool volume_is_used_by(struct context *c, const Skep__Volume *v, const Skep__Service *s)
+{
+    const char *name = v->spec->annotations->name;
+    struct revisions known = { 0 };
+    struct objects tasks;
+
+    if (volume_is_of_replica(s, name) || spec_mounts(s, s->spec, name) ||
+        tasks_of_services(c, &s->id, 1, &tasks, &(struct err){ 0 }) < 0)
+        return true;
+    for (size_t i = 0; i < tasks.count; i++) {
+        const Skep__Task *t = tasks.items[i]->task;
+
+        if (task_has_ended(t) || strcmp(t->node_id, v->holder->node_id) != 0)
+            continue;
+        const Skep__ServiceSpec *spec = revisions_find(c, &known, t, s);
+
+        if (spec == NULL || spec_mounts(s, spec, name))
+            return true;
+    }
+    return false;
 }
 
 /* Neither a `compose run` nor a task of an earlier spec takes a volume off its mirror. */

@@ -27,6 +27,9 @@ bool volume_view_has_claimant(const struct volume_view *view, const Skep__Volume
 /* Tell whether this service, or any, claims v and still mounts it. */
 bool volume_is_mounted_by(const Skep__Volume *v, const Skep__Service *s);
 bool volume_view_is_mounted(const struct volume_view *view, const Skep__Volume *v);
+/* Tells whether s mounts v by its present spec or in a task that has not ended. In doubt it does.
+ */
+bool volume_is_used_by(struct context *c, const Skep__Volume *v, const Skep__Service *s);
 /* Gathers the facts for the verdict on a volume, or on the mirror m if v is NULL. */
 struct data_facts volume_view_facts(const struct volume_view *view, const Skep__Volume *v,
                                     const Skep__Mirror *m);
