@@ -94,7 +94,7 @@ bool release_doubts_hosts(const struct core_env *env, uint64_t since_ms);
 int64_t release_member_stopped_at(const struct release_look *l, const struct release_member *m);
 /* Tells whether the former version did not work. Ask when the release begins. */
 bool release_member_ails(const struct release_look *l, const struct release_member *m);
-/* Tells whether a service with clients leaves a version that has crashed and never completed. */
+/* Tells whether a service with clients leaves an unfinished version that has just crashed. */
 bool release_member_replaces_crashes(const struct release_look *l, const struct release_member *m);
 /* Tells whether a service that may repair the site waits for the trial of another. */
 bool release_repair_waits(const struct release_look *l);

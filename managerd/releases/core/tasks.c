@@ -90,8 +90,9 @@ bool release_member_replaces_crashes(const struct release_look *l, const struct 
         return false;
     EACH_TASK (t, l, m, it) {
         matters |= service_gets_requests(m->service->spec, t);
-        crashed |= task_failed(t) && t->spec_version > proven->spec_version &&
-                   !has_version(l, t, m->service->spec);
+        crashed |= task_failed(t) && t->running_at != 0 &&
+                   t->status->applied_at > l->release->started_at - STOPPED_NS &&
+                   t->spec_version > proven->spec_version && !has_version(l, t, m->service->spec);
     }
     return matters && crashed;
 }

@@ -483,3 +483,18 @@ TEST_LOOP(a_repair_is_not_blamed_for_the_crashes_of_an_unfinished_update, 0, 2)
     ends_as(RELEASE(PASSED), "");
     ck_assert_uint_eq(replicas_of("web:3"), 2);
 }
+
+TEST(an_earlier_crash_of_an_unfinished_update_excuses_no_later_release)
+{
+    unsigned count;
+
+    protect(false);
+    send("web", "web:2", WEB " update.parallelism=0 update.monitor=60s");
+    visit(3);
+    ck_assert(world_task_end(w, serving("web:2", &count)->id, SKEP__TASK_STATE__TASK_FAILED));
+    visit(120);
+    protect(true);
+    send("web", "web:3", WEB);
+    visit(2);
+    ck_assert(!release()->corrected);
+}
