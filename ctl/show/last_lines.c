@@ -59,22 +59,17 @@ const char *last_lines_print(struct ctl *c, const char *task_id)
 void last_lines_advise(struct ctl *c, const struct strings *service_ids)
 {
     const Skep__ProblemListResponse *list = NULL;
-    const Skep__Problem *next = NULL, *any = NULL, *with_data = NULL;
+    const Skep__Problem *next = NULL, *any = NULL;
     struct err e = { 0 };
 
     /* The leader keeps its list for a moment, so that may be from before the failure. */
     if (client_sleep(c->client, LIST_AGE_MS, &e) < 0 || problems_get(ctl_context(c), &list, &e) < 0)
         return;
     for (size_t i = 0; i < list->n_open; i++) {
-        if (!strings_has(service_ids, list->open[i]->id))
-            continue;
-        next = problem_to_follow(next, any = list->open[i]);
-        if (strstr(any->explanation, "--with-data") != NULL) /* never a problem's own command */
-            with_data = any;
+        if (strings_has(service_ids, list->open[i]->id))
+            next = problem_to_follow(next, any = list->open[i]);
     }
     (void)fflush(c->out);
-    if (with_data != NULL)
-        (void)fprintf(c->err, "%s\n", problem_safe(&c->arena, with_data->explanation));
     if (next != NULL)
         (void)fprintf(c->err, PROBLEM_NEXT "%s\n", problem_safe(&c->arena, next->command));
     else if (any != NULL && c->err_terminal != NULL) /* a leader of 0.6.0 gives no commands */

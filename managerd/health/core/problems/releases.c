@@ -134,7 +134,8 @@ static bool former_version_fails(const struct scan *s, const Skep__Service *serv
     const struct verdict v = store_verdict(&a, s->store, service, s->now_ns);
     const Skep__Project *p = protected_service(s->store, service->spec);
     const bool blocked = v.update == UPDATE_BLOCKED, paused = v.update == UPDATE_FAILED;
-    bool fails = fails_requests;
+    /* Until a rollback has ended, the requests may fail in the version that it leaves. */
+    bool fails = fails_requests && (blocked || (!paused && !service_is_updating(service)));
 
     if (paused && p != NULL && p->release != NULL && p->release->rollback == ROLLBACK(UNDONE))
         return true; /* the judge has seen it fail */

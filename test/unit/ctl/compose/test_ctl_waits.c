@@ -241,22 +241,6 @@ TEST_LOOP(a_paused_update_ends_with_the_leaders_one_command, 0, 4)
     ck_assert_msg(strstr(end.text, "ctl ") == NULL, "%s", end.text);
 }
 
-TEST(a_release_with_a_backup_names_the_return_also_beside_failing_requests)
-{
-    CLEANUP_ARENA struct arena a = { 0 };
-    const struct situation s = { WITH(AS_SERVER, 1, CRASHED(1)), U(PAUSED) };
-
-    problems = MESSAGE_NEW(&a, problem_list_response);
-    spec_set_all(&problems->base, &a,
-                 "open[0].code=requests-failing open[0].command=logs open[1].command=why "
-                 "open[1].code=update-rolled-back open[1].explanation=--with-data");
-    problems->open[0]->id = problems->open[1]->id = situation_build(&a, &s)->service->id;
-    const struct ending end = wait_in(&s, UP_WAIT);
-
-    problems = NULL;
-    ck_assert_msg(strstr(end.text, "with-data\nNext: logs\n") != NULL, "%s", end.text);
-}
-
 TEST(a_problem_without_a_command_leads_to_why)
 {
     CLEANUP_ARENA struct arena a = { 0 };

@@ -385,6 +385,20 @@ TEST(a_former_version_that_crashes_after_a_rollback_gets_the_return)
     returns_with_data_to(first, false);
 }
 
+TEST(the_errors_of_the_version_that_a_rollback_leaves_give_up_no_writes)
+{
+    protect(false);
+    send_after(1, "web", "web:2", WEB);
+    visit(30);
+    fail_requests();
+    store_tx_author(w->tx, "ann", 2);
+    ck_assert_int_eq(world_service_update(w, "web", NULL), 0);
+    ck_assert_ptr_nonnull(problem("web", "requests-failing"));
+    ck_assert_str_eq(data_advice(), "");
+    visit(60);
+    contains(data_advice(), "--with-data");
+}
+
 TEST(an_outage_long_after_a_rollback_gives_up_no_writes)
 {
     send_after(1, "web", "crash-1:2", WEB);
