@@ -89,11 +89,9 @@ int control_volume_prune(const struct control_env *env, const ProtobufCMessage *
     const Skep__Node *holder = store_node(s, old->holder->node_id);
     const Skep__Mirror *m = mirrors_get(s, old->mirror_id);
     Skep__Volume v = *old;
-    /* A node that is only down may return, so its volume is not given up. */
-    bool is_useless = volume_is_gone(s, old);
+    /* A node that is only down may return, and so may a project whose claims remain. */
+    const bool is_useless = volume_is_gone(s, old) && old->n_claims == 0;
 
-    for (size_t i = 0; i < old->n_claims; i++)
-        is_useless &= volume_claimant(s, old, old->claims[i]) == NULL;
     if (!req->deleted &&
         (holder == NULL || holder->status == NULL ||
          holder->status->state == SKEP__NODE_STATE__NODE_DOWN || volume_is_missing(old) ||
