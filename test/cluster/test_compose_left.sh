@@ -24,12 +24,14 @@ check "its member joins" compose up -d --wait || finish
 check "its database gets another volume" in_project env VOLUME=new ctl compose up -d --wait
 eventually 20 "the former one stays claimed, for a rollback" lists 'left_old claimed left_db'
 check "so is the new one" lists 'left_new claimed left_db'
-says "the table names its user" 'left_new .* left_db' ctl volume ls
-eventually 20 "but none of the former one" lacks left_db ctl volume ls --filter name=left_old
+table_of() { lab exec m1 script -qec "ctl volume ls --filter name=$1" /dev/null </dev/null; }
+says "a terminal is told its user" 'left_new .* left_db' table_of left_new
+says "a script is also told the former one's" left_db ctl volume ls --filter name=left_old
+eventually 20 "but a terminal is not" lacks left_db table_of left_old
 check "an update that cannot begin" ctl service update -d --update-order start-first --constraint-add node.hostname==none \
     --mount-add source=left_next,target=/data left_db
-says_not "does not bring that back" left_db ctl volume ls --filter name=left_old
-says "and its former task still counts" left_db ctl volume ls --filter name=left_new
+says_not "does not bring that back" left_db table_of left_old
+says "and its former task still counts" left_db table_of left_new
 check "its rollback" ctl service rollback left_db
 
 host=$(node_of member)

@@ -106,11 +106,12 @@ static const char *mirror_text(struct ctl *c, const struct data_facts *d)
     return d->volume->mirror_id[0] != '\0' ? "unknown" : "";
 }
 
-/* A claim outlasts the mount, for a rollback. Scripts get all claims from --format. */
+/* A claim outlasts the mount, for a rollback. Scripts get all claims, because they may
+ * delete a volume without any. */
 static const char *users_text(struct ctl *c, const struct volume_view *view, const Skep__Volume *v)
 {
     const char *format = flags_string(c->flags, "format");
-    const bool is_table = format[0] == '\0' || strcmp(format, "table") == 0;
+    const bool for_people = c->out_terminal != NULL && format[0] == '\0';
     struct strings names = { 0 };
 
     for (size_t i = 0; i < v->n_claims; i++) {
@@ -118,8 +119,8 @@ static const char *users_text(struct ctl *c, const struct volume_view *view, con
 
         if (!volume_view_has_claimant(view, v, name))
             name = arena_printf(&c->arena, "%s (%s)", name, v->anonymous ? "formerly" : "removed");
-        else if (is_table && !volume_is_used_by(ctl_context(c), v,
-                                                objects_service_named(&view->services, name)))
+        else if (for_people && !volume_is_used_by(ctl_context(c), v,
+                                                  objects_service_named(&view->services, name)))
             continue;
         strings_add_once(&c->arena, &names, name);
     }
