@@ -98,11 +98,11 @@ def have_failed_for(requests, seconds, now):
             and mostly_fail(between(requests, starts[-1])[-3:]))
 
 
-def calls_all_well(result):
+def calls_all_well(result, project):
     """Judges `status` or `why` in an outage. Scripts rely on the status 0 for a service that a user has stopped."""
     if result.words != ['status']:
         return result.status == 0
-    return (result.status == 0 and not re.search('but .* stopped: ', result.text)
+    return (result.status == 0 and not re.search(rf'but .* stopped: .*\b{project}_', result.text)
             or result.status == 3 and 'problem' not in result.text)
 
 
@@ -141,16 +141,16 @@ def is_own_action(entry):
             or entry['Type'] == 'release' and re.search('(rolled|taken) back(?! by)', entry['Summary']))
 
 
-def made_worse(requests, entries, last_event, now):
+def made_worse(requests, entries, last_event, now, new_versions=frozenset()):
     """Looks for something that Skep did after the last outside event, and before which visitors were served."""
     after = between(requests, now - 2 * PATIENCE_S, now)
     for entry in filter(is_own_action, entries):
         moment = started(entry)
         before = between(requests, moment - 10, moment - 0.5)[-5:]
         is_settled = last_event <= moment < now - 2 * PATIENCE_S
-        # Only a rollback changes the version. Otherwise the errors of another one come from the team's release.
-        failing = {request.version for request in failures(after)}
-        is_new = entry['Type'] != 'release' and not failing & {'', *(request.version for request in before)}
+        # A version that the team has deployed in this step, and that had not served yet, brings its own errors.
+        untried = new_versions - {request.version for request in before}
+        is_new = entry['Type'] != 'release' and all(request.version in untried for request in failures(after))
         if is_settled and len(before) == 5 and not failures(before) and mostly_fail(after) and not is_new:
             return f'visitors were served until "{entry["Text"]}", and in the end {describe(after)}'
 
@@ -219,6 +219,12 @@ def refused(result):
     is_usage = re.search(r"--help'|^Usage:|unknown (command|flag)|not found|[Nn]o such", result.text[:400], re.M)
     if result.status > 0 and (is_usage or not only_reads(result.words)):
         return f'the advised "{result}" exits with {result.status}: {result.last_line}'
+
+
+def gives_up_writes(requests, text):
+    """Judges what `status` says after a failed release."""
+    if '--with-data' in text and requests and not failures(requests):
+        return '"ctl status" names the rollback with data, although no request has failed'
 
 
 # ---- story ----

@@ -27,6 +27,7 @@ class Scene:
     """What the team knows about the step under way. Its actions fill it in."""
     began: float
     given: set  # the files that visitors may get at its end
+    former: frozenset = frozenset()  # those of the step before
     is_alone: bool = True
     has_reboot: bool = False  # as its second action
     is_safe: bool = False  # the manual says that it fails no request
@@ -132,7 +133,7 @@ class Life(Steps):
             if not is_outage():
                 continue
             began = time.time()
-            content = list(filter(judge.calls_all_well, self.diagnose(answer='n')))
+            content = [result for result in self.diagnose(answer='n') if judge.calls_all_well(result, self.name)]
             asked = time.time()
             self.wait(20, lambda: self.requests(asked))
             for result in content * (judge.mostly_fail(self.requests(asked)) and self.worked_at < began):
@@ -279,7 +280,8 @@ class Life(Steps):
         if self.wait(limit_s - scene.least_s, self.are_served):
             return True
         requests = self.requests(scene.last_fault or scene.began - 10)
-        self.fail('no harm', judge.made_worse(requests, self.story(), scene.last_event, time.time()))
+        new = {str(files.version) for files in scene.given - scene.former}
+        self.fail('no harm', judge.made_worse(requests, self.story(), scene.last_event, time.time(), new))
         if scene.promise and judge.failures(recent := self.requests(time.time() - 20)):
             self.fail('promises', f'{scene.promise}, but {limit_s} s later {judge.describe(recent)}')
         return False
@@ -298,7 +300,7 @@ class Life(Steps):
 
     def play_step(self, step):
         former = self.scene.given
-        scene = self.scene = Scene(time.time(), former, is_alone=not step.second,
+        scene = self.scene = Scene(time.time(), former, frozenset(former), is_alone=not step.second,
                                    has_reboot=(step.second or '').startswith('reboot'))
         self.act(step)
         is_served = self.watch()

@@ -143,6 +143,19 @@ class Steps:
     def is_judged(self):
         return self.is_protected and self.app['rolled_back'] and self.visitors.traffic == 'busy'
 
+    @contextlib.contextmanager
+    def backup_before_release(self, is_wanted=True):
+        """The project has that key for the releases in the block."""
+        if not is_wanted or 'released' in self.script.traits:
+            yield
+            return
+        line, text = '"backup_before_release": true', (self.main.folder / 'compose.yaml').read_text()
+        self.main.substitute('compose.yaml', *((r'(?m)^x-skep: \{', f'x-skep: {{{line}, ') if '\nx-skep: {' in text
+                                               else (r'\A', f'x-skep: {{{line}}}\n')))
+        yield
+        (self.main.folder / 'compose.yaml').write_text(text)
+        self.main.commit()
+
     def do_migrate(self, kind, *words):
         number, column = next(self.numbers), self.main.files.column
         path = self.main.add_migration(number, {
@@ -150,29 +163,28 @@ class Steps:
             'failing': FAILING_SQL}[kind])
         if kind == 'failing':
             self.before_correction.append(path.unlink)
-        self.do_release(*words, column=f'text{number}' if kind == 'rename' else column)
-        self.scene.is_team_at_fault |= kind == 'failing'
+        with self.backup_before_release(kind == 'failing' and self.scene.is_alone):
+            self.do_release(*words, column=f'text{number}' if kind == 'rename' else column)
+        if kind == 'failing':
+            self.scene.is_team_at_fault = True
+            self.fail('advice', judge.gives_up_writes(self.requests(), self.laptop.run('status').text))
         if kind == 'rename' and self.is_judged() and self.scene.is_alone:
             self.scene.promise = 'the manual says that the failures of the old tasks do not condemn a release'
 
     def do_return_with_data(self):
         """Renames the column after a backup, and returns to the former version and its data."""
-        line, former, column = '"backup_before_release": true', self.deployed, self.main.files.column
-        text = (self.main.folder / 'compose.yaml').read_text()
-        self.main.substitute('compose.yaml', *((r'(?m)^x-skep: \{', f'x-skep: {{{line}, ') if '\nx-skep: {' in text
-                                               else (r'\A', f'x-skep: {{{line}}}\n')))
+        former, column = self.deployed, self.main.files.column
         revision, number = self.laptop.ask('stack', 'history', self.name)[-1]['Revision'], next(self.numbers)
         self.main.add_migration(number, f'RENAME COLUMN {column} TO text{number}')
-        self.main.commit(version=number, defect='', column=f'text{number}')
-        self.must('compose', 'up', '-d', '--build')
-        self.built = self.main.files
+        with self.backup_before_release():
+            self.main.commit(version=number, defect='', column=f'text{number}')
+            self.must('compose', 'up', '-d', '--build')
+            self.built = self.main.files
         self.ever_given.add(self.built)
         result = self.must('stack', 'rollback', '--to', revision, '--with-data', self.name, '--yes')
         if not (since := re.search(r'gives up all writes since (\S+)', result.text)):
             raise Stuck('the rollback with data names no time')
         self.visitors.expect_only(self.visitors.acknowledged(judge.time_of(since[1])))
-        (self.main.folder / 'compose.yaml').write_text(text)
-        self.main.commit()
         self.scene.given, self.deployed = {former}, former
         # The migration stays in the branch, so the correction runs it again.
         self.scene.is_safe, self.scene.needs_correction = False, True

@@ -81,14 +81,23 @@ class Rules(unittest.TestCase):
         self.assertIn('fit again', judge.made_worse(worse, fit, T, T + 60))
         for request in judge.failures(worse):
             request.version = '2'
-        self.assertIsNone(judge.made_worse(worse, fit, T, T + 60))
-        self.assertTrue(judge.made_worse(worse, [entry(20, 'release', 'project shop was rolled back')], T, T + 60))
+        self.assertIsNone(judge.made_worse(worse, fit, T, T + 60, {'2'}))
+        self.assertTrue(judge.made_worse(worse, fit, T, T + 60, {'3'}))
+        rollback = [entry(20, 'release', 'project shop was rolled back')]
+        self.assertTrue(judge.made_worse(worse, rollback, T, T + 60, {'2'}))
+
+    def test_writes_are_not_given_up_while_visitors_are_served(self):
+        advice = "'ctl stack rollback --to 1 --with-data shop' returns"
+        self.assertTrue(judge.gives_up_writes(traffic((20, '201')), advice))
+        self.assertIsNone(judge.gives_up_writes(traffic((20, '500')), advice))
+        self.assertIsNone(judge.gives_up_writes(traffic((20, '201')), 'Next: ctl why shop_migrate'))
 
     def test_status_may_exit_with_0_in_an_outage_only_if_it_names_a_stopped_service(self):
         stopped = (0, 'No problem is known, but 1 service is stopped: shop_front.')
-        self.assertTrue(judge.calls_all_well(printed((0, 'The cluster is healthy: 3 nodes, 5 services.'))))
-        self.assertFalse(judge.calls_all_well(printed(stopped)))
-        self.assertTrue(judge.calls_all_well(printed(stopped, words=('why', 'shop_front'))))
+        self.assertTrue(judge.calls_all_well(printed((0, 'The cluster is healthy: 3 nodes, 5 services.')), 'shop'))
+        self.assertFalse(judge.calls_all_well(printed(stopped), 'shop'))
+        self.assertTrue(judge.calls_all_well(printed(stopped), 'blog'))
+        self.assertTrue(judge.calls_all_well(printed(stopped, words=('why', 'shop_front')), 'shop'))
 
     def test_status_is_asked_only_in_an_outage_that_goes_on(self):
         self.assertTrue(judge.have_failed_for(traffic((10, '201'), (40, '500')), 30, T + 50))
