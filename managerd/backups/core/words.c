@@ -72,24 +72,24 @@ const char *backup_change_advice(struct arena *a, const struct store *s,
                           item->target[0] == '\0';
 
     if (item->type == SKEP__BACKUP_ITEM__TYPE__DUMP)
-        way = arena_printf(a, "Get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
+        way = arena_printf(a, "get it with 'ctl backup fetch %s %s.dump --at %.12s'", name, name,
                            former->run_id);
     else if (needs_as)
         way = arena_printf(
-            a, "Bring it back with 'ctl backup restore --volume %s --as %s --at %.12s'",
+            a, "bring it back with 'ctl backup restore --volume %s --as %s --at %.12s'",
             backup_item_word(a, former->item), backup_item_word(a, item), former->run_id);
     else
         way =
-            arena_printf(a, "Bring it back with 'ctl backup restore --volume %s --at %.12s'%s",
+            arena_printf(a, "bring it back with 'ctl backup restore --volume %s --at %.12s'%s",
                          backup_item_word(a, item), former->run_id, restore_also_text(a, s, item));
     if (stack != NULL)
         way = arena_printf(a,
-                           "The deleted volume is newer: bring it back with 'ctl volume undelete "
-                           "%s' (--since chooses among several removals)",
+                           "bring back the deleted volume, which is newer, with 'ctl volume "
+                           "undelete %s' (--since chooses among several removals)",
                            stack);
     return arena_printf(a,
-                        "The last backup of the former data, of %s, is kept. %s, or run 'ctl "
-                        "backup accept %s' if this is intended%s",
+                        "The last backup of the former data, of %s, is kept. If the change was an "
+                        "accident, %s. Run 'ctl backup accept %s' if it was intended%s",
                         backup_snapshot_text(a, former), way, name,
                         item->type == SKEP__BACKUP_ITEM__TYPE__DUMP ? ", or once you have loaded it"
                         : needs_as                                  ? ", or after that restore"
