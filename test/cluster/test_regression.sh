@@ -45,12 +45,16 @@ check "a third commit crashes" release 3 false
 check "a shallow clone of it, and a copy without git" in_checkout a "git clone -q --depth 1 file://$dir/a ../c && mkdir ../d && cp Dockerfile compose.yaml ../d"
 says_not "the first cannot tell" "$lacks_commit" up c
 says_not "nor can the second" "$lacks_commit" up d
+other_build='last build is not what runs in site_app'
+says_not "down has no warning while the last build runs" "$other_build" answering n a compose down --dry-run
 
 refuses "the crash is taken back" 'taken back' up a --build
 again='site_app gets the image of the failed revision 2 again'
 refuses "a plain up asks, and advises a build" "$again; .*--build" answering n a compose up -d
 refuses "the same build asks, without that advice" "$again"$'\r$' answering n a compose up -d --build
 same "the former version stays" 2 "$(version)"
+says "down warns, because no later up can" "$other_build" answering n a compose down --dry-run
+says_not "but not a script" "$other_build" in_checkout a 'ctl compose down --dry-run 2>&1 >/dev/null </dev/null'
 output=$(up a --build 2>&1)
 says "a script gets a warning" "^Warning: .*$again\$" echo "$output"
 says "and goes on" 'taken back' echo "$output"

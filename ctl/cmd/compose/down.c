@@ -1,6 +1,7 @@
 /* Implements `compose stop`, `rm` and `down`. Services stop before those that they depend on. */
 #include <string.h>
 
+#include "common/model/image_name.h"
 #include "ctl/cmd/cmd.h"
 #include "ctl/cmd/compose/compose.h"
 #include "ctl/compose/ending.h"
@@ -188,6 +189,32 @@ int compose_take_down(struct ctl *c, const struct deployed *d, struct err *e)
     return rc;
 }
 
+/* The last build may be one that was rolled back. The history that knows this ends with `down`. */
+static void warn_of_other_builds(struct ctl *c, const struct deployed *d)
+{
+    struct strings names = { 0 };
+    struct cluster_image built;
+
+    for (size_t i = 0; i < d->selected.count; i++) {
+        const Skep__Service *s = d->selected.items[i]->service;
+        const char *image = s->spec->task->container->image;
+
+        if (!image_name_is_cluster(image))
+            continue;
+        char *name = arena_strdup(&c->arena, image + strlen(IMAGE_NAME_PREFIX));
+
+        name[strcspn(name, "@")] = '\0';
+        if (image_find(ctl_context(c), d->name, name, &built, NULL) == 0 &&
+            strcmp(built.reference, image) != 0)
+            strings_add(&c->arena, &names, service_name(s));
+    }
+    if (names.count > 0)
+        (void)fprintf(c->err,
+                      "Warning: the last build is not what runs in %s, as after a rollback. The "
+                      "next 'up' deploys that build, unless you add --build\n",
+                      strings_join(&c->arena, &names, ", "));
+}
+
 static int compose_down(struct ctl *c)
 {
     const char *images = flags_string(c->flags, "rmi");
@@ -213,6 +240,8 @@ static int compose_down(struct ctl *c)
                           "--remove-orphans removes it\n",
                           service_name(d.all.items[i]->service));
     }
+    if (remarks_are_welcome(c) && images[0] == '\0')
+        warn_of_other_builds(c, &d);
     rc = compose_take_down(c, &d, &e);
     if (rc < 0)
         return ctl_error(c, rc, &e);
