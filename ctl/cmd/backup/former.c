@@ -31,8 +31,11 @@ static int backup_accept(struct ctl *c)
     body.keep = true;
     if (!backup_begin(c) || send_request(c, body, &answer) != 0)
         return CMD_EXIT_FAILED;
-    (void)fprintf(c->out, "The data in the latest backup is accepted. The last backup of the "
-                          "former data stays until 'ctl backup rm'.\n");
+    (void)fprintf(c->out, "The present data is accepted. The last backup of the former data stays "
+                          "until 'ctl backup rm'.\n");
+    if (c->out_terminal != NULL)
+        (void)fprintf(c->out, "If the data was replaced again since its latest backup, the next "
+                              "one will warn of that.\n");
     return 0;
 }
 

@@ -211,7 +211,7 @@ static void warn_of_other_builds(struct ctl *c, const struct deployed *d)
     if (names.count > 0)
         (void)fprintf(c->err,
                       "Warning: the last build is not what runs in %s, as after a rollback. The "
-                      "next 'up' deploys that build, unless you add --build\n",
+                      "next 'up' deploys that build, so first build or push working code\n",
                       strings_join(&c->arena, &names, ", "));
 }
 

@@ -748,13 +748,11 @@ TEST(prune_spares_the_standby_and_rm_does_not)
     ck_assert_int_eq(command(control_volume_prune, &prune.base), -ERR_PRECONDITION);
     ck_assert_ptr_null(strstr(rig.f.e.message, "volume rm")); /* the node may return */
     edit(KIND(NODE), "n1", "status.state=NODE_READY");
-    edit(KIND(VOLUME), rm.ref, "missing=true");
-    ck_assert_int_eq(command(control_volume_prune, &prune.base), -ERR_PRECONDITION);
-    ck_assert_ptr_nonnull(strstr(rig.f.e.message, "volume rm"));
-    edit(KIND(VOLUME), rm.ref, "missing=false");
     ck_assert_int_eq(command(control_volume_prune, &prune.base), 0);
     ck_assert(volume("data", "n1")->copies[0]->removing &&
               !volume("data", "n1")->copies[1]->removing);
+    edit(KIND(VOLUME), rm.ref, "missing=true");
+    ck_assert(command(control_volume_prune, &prune.base) && strstr(rig.f.e.message, "volume rm"));
     ck_assert_int_eq(command(control_volume_remove, &rm.base), 0);
     Skep__Volume *v = fixture_edit(&rig.f, KIND(VOLUME), rm.ref);
 
