@@ -126,7 +126,9 @@ bool way_back_may_have_started(const Skep__Task *t)
 {
     if (task_state(t) < SKEP__TASK_STATE__TASK_READY)
         return task_is_assigned(t) && t->desired_state == SKEP__TASK_STATE__TASK_RUNNING;
-    return task_state(t) != SKEP__TASK_STATE__TASK_REJECTED && !start_has_failed(t);
+    /* A task that never got a node also ends in a later state. */
+    return t->node_id[0] != '\0' && task_state(t) != SKEP__TASK_STATE__TASK_REJECTED &&
+           !start_has_failed(t);
 }
 
 static bool has_had_replicas(const struct store *s, const Skep__Service *service,

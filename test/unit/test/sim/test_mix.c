@@ -709,6 +709,11 @@ TEST(a_restore_can_be_repeated_after_the_move_that_has_refused_it)
     ck_assert_str_eq(mix_run_mirrors(UINT64_C(10044957307434984), NULL).broken, "");
 }
 
+TEST(a_version_whose_task_never_got_a_node_has_written_nothing)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10026621624576671), NULL).broken, "");
+}
+
 TEST(a_replica_is_updated_after_a_drain_has_taken_its_running_successor)
 {
     ck_assert_str_eq(mix_run_releases(UINT64_C(10056011231260131), NULL).broken, "");
