@@ -169,8 +169,9 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
 
     /* Only the last runs are stored, and the release's own time would understate the loss. */
     scan_explain(s, p,
-                 "If the former version cannot use the present data, 'ctl stack rollback --to "
-                 "%" PRIu64 " --with-data %s' returns to both, and gives up all writes since %s",
+                 "If the former version cannot use the present data, deploy one that can. "
+                 "Failing that, 'ctl stack rollback --to %" PRIu64 " --with-data %s' takes the "
+                 "data back too, and gives up all writes since %s",
                  served, shell_quote(&a, stack),
                  run != NULL
                      ? text_format_time(time, run->started_at - run->started_at % TEXT_NS_PER_S)
