@@ -197,7 +197,9 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     add_causes(w, &c, why_add(w, step_names[step], worst->status, passed));
     if (!decides)
         return;
-    const char *said = arena_printf(w->a, "%s: ", step_verdicts[step]);
+    const bool is_lost = step == STEP_PLACED && task_is_assigned(worst->task);
+    const char *state = is_lost ? "out of reach" : step_verdicts[step];
+    const char *said = arena_printf(w->a, "%s: ", state);
 
     w->cause = fix == NULL && worst->status == WHY_FAILED ? worst->cause : NULL;
     w->verdict = fix != NULL ? fix : worst->cause;
@@ -206,13 +208,12 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     if (strncmp(w->verdict, said, strlen(said)) == 0) /* a task's error may begin alike */
         w->verdict += strlen(said);
     if (w->f->task != NULL)
-        w->verdict = arena_printf(w->a, "it is %s: %s", step_verdicts[step], w->verdict);
+        w->verdict = arena_printf(w->a, "it is %s: %s", state, w->verdict);
     else if (slots->count == 1)
-        w->verdict = arena_printf(w->a, "its task is %s: %s", step_verdicts[step], w->verdict);
+        w->verdict = arena_printf(w->a, "its task is %s: %s", state, w->verdict);
     else
-        w->verdict =
-            arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
-                         c.stuck_count == 1 ? "is" : "are", step_verdicts[step], w->verdict);
+        w->verdict = arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
+                                  c.stuck_count == 1 ? "is" : "are", state, w->verdict);
 }
 
 /* ---- the service as a whole ---- */
