@@ -8,7 +8,7 @@
 #define UNHEARD_LAG_NS (10 * TEXT_NS_PER_S)
 
 /* Warns before any advice that gives up the data of a node that has missed its heartbeats. */
-#define UNHEARD_WARNING "may still run and take writes, which would then be lost"
+#define UNHEARD_WARNING "may still run and take writes, which other copies lack"
 
 /* Tells whether the node is down, but a ready one has last reported that it answers. That may
  * still hold for UNHEARD_LAG_NS after the host has died. */

@@ -453,9 +453,10 @@ int plan_failover(struct plan *p, struct err *e)
             p->first_step = arena_printf(p->arena, "start node %s", copy->host->hostname);
         return add_first_step(
             p,
-            err_set(e, ERR_PRECONDITION,
-                    "the standby copy of volume %s is on node %s, which is down too",
-                    volume_name(v), copy->host->hostname),
+            err_set(e, ERR_PRECONDITION, "the %scopy of volume %s is on node %s, which %s",
+                    copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY ? "standby " : "",
+                    volume_name(v), copy->host->hostname,
+                    target != NULL ? "is down too" : "was removed"),
             e);
     }
     for (size_t i = p->volume_count; i-- > 1;) {

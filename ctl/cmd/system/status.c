@@ -1,4 +1,6 @@
 /* Implements `status`, which shows the cluster's problems on one screen. */
+#include "common/model/compose_rules.h"
+#include "common/model/kept_logs.h"
 #include "common/model/level.h"
 #include "common/text.h"
 #include "ctl/client/objects.h"
@@ -42,7 +44,9 @@ static const char *stopped_services(struct ctl *c)
     for (size_t i = 0; i < found.count; i++) {
         const Skep__Service *s = found.items[i]->service;
 
-        if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED && count++ < STOPPED_MAX)
+        /* A drill stops and starts its own copy. */
+        if (s->run_state == SKEP__RUN_STATE__RUN_STOPPED &&
+            compose_label(s->spec, KEPT_NEVER_LABEL) == NULL && count++ < STOPPED_MAX)
             names = arena_printf(&c->arena, "%s%s%s", names, count > 1 ? ", " : "",
                                  problem_safe(&c->arena, service_name(s)));
     }

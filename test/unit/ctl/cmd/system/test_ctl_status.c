@@ -116,6 +116,10 @@ TEST(a_terminal_is_not_told_healthy_while_a_service_is_stopped)
     for (int i = 2; i < 6; i++)
         manager.objects[i]->service->run_state = SKEP__RUN_STATE__RUN_STOPPED;
     expect(NULL, 0, "but 5 services are stopped: b, c, d and 2 more.\n");
+    spec_set_all(&manager.objects[1]->base, &manager.arena,
+                 "service.spec.annotations.labels[0].key=io.skep.drill "
+                 "service.spec.annotations.labels[0].value=shop");
+    expect(NULL, 0, "but 4 services are stopped: c, d, e and 1 more.\n");
     manager.terminal = false;
     expect(NULL, 0, "healthy");
 }
