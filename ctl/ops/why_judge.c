@@ -198,8 +198,7 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     if (!decides)
         return;
     const bool is_lost = step == STEP_PLACED && task_is_assigned(worst->task);
-    const size_t count = is_lost ? c.counts[0] : c.stuck_count;
-    const char *state = is_lost ? "out of reach" : step_verdicts[step];
+    const char *state = is_lost ? "without a working node" : step_verdicts[step];
     const char *said = arena_printf(w->a, "%s: ", state);
 
     w->cause = fix == NULL && worst->status == WHY_FAILED ? worst->cause : NULL;
@@ -213,8 +212,8 @@ static void add_step(struct why_answer *w, const struct why_slots *slots, enum w
     else if (slots->count == 1)
         w->verdict = arena_printf(w->a, "its task is %s: %s", state, w->verdict);
     else
-        w->verdict = arena_printf(w->a, "%zu of %s %s %s: %s", count, all,
-                                  count == 1 ? "is" : "are", state, w->verdict);
+        w->verdict = arena_printf(w->a, "%zu of %s %s %s: %s", c.stuck_count, all,
+                                  c.stuck_count == 1 ? "is" : "are", state, w->verdict);
 }
 
 /* ---- the service as a whole ---- */

@@ -456,7 +456,7 @@ int plan_failover(struct plan *p, struct err *e)
             err_set(e, ERR_PRECONDITION, "the %scopy of volume %s is on node %s, which %s",
                     copy->role == SKEP__VOLUME_COPY__ROLE__STANDBY ? "standby " : "",
                     volume_name(v), copy->host->hostname,
-                    target != NULL ? "is down too" : "was removed"),
+                    target != NULL ? "is down" : "was removed"),
             e);
     }
     for (size_t i = p->volume_count; i-- > 1;) {

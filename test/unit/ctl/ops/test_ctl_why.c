@@ -148,7 +148,7 @@ TEST(health_readiness_and_a_lost_node)
     expect("failed", "not ready: the readiness check fails: HTTP status 503");
     w1->status->state = SKEP__NODE_STATE__NODE_DOWN;
     expect("failed", "web.1 on w1: the node has no contact");
-    expect("failed", "its task is out of reach: the node has no contact");
+    expect("failed", "its task is without a working node: the node has no contact");
 }
 
 TEST(a_node_without_an_engine_runs_no_task)
