@@ -30,7 +30,7 @@ TEST_LOOP(a_volume_that_lay_unused_in_the_backup_comes_with_a_warning, 0, 2)
     add_snapshot(VOLUME("data"));
     add_snapshot(_i == 0 ? VOLUME("former") "item.target=/d" : VOLUME("former") "item.target=/e");
     ck_assert_str_eq(plan("stack=shop"), ">data@n0 ");
-    ck_assert_int_eq(strstr(notes(), "--volume former --as data") != NULL, _i == 0);
+    ck_assert_int_eq(strstr(notes(), "--volume former@n0 --as data@n0") != NULL, _i == 0);
     ck_assert_int_eq(run->misfit, _i == 0);
 }
 
