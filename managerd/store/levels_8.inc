@@ -2,6 +2,7 @@
 { FIELD(volume_copy, "named"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(volume_copy, "spared_until"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(volume_copy, "error"), .level = LEVEL_8, .below = LEVEL_OMIT },
+{ FIELD(volume_operation, "chosen"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(mirror, "used_inodes"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(mirror, "free_inodes"), .level = LEVEL_8, .below = LEVEL_OMIT },
 { FIELD(fitness, "symptom"), .level = LEVEL_8, .below = LEVEL_OMIT },

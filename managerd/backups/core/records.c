@@ -8,8 +8,7 @@
 #include "managerd/model/volume_identity.h"
 #include "managerd/model/volume_use.h"
 
-enum { NOTES_MAX = 20 };        /* the list of problems has all */
-enum { REFRESHES_MAX = 10000 }; /* between two backups */
+enum { NOTES_MAX = 20 }; /* the list of problems has all */
 
 Skep__BackupRecord *backup_record_find(const Skep__BackupRepository *repository, const char *path)
 {
@@ -55,14 +54,13 @@ static Skep__BackupRecord *record_of(const struct backup_pass *p, const Skep__Ba
                                   : NULL;
 }
 
-/* Tells whether an operator has given v a copy's data after this time, and v still has that. Both
- * a failover and any later data raise the generation to the clock; a refresh adds only one. */
+/* Tells whether an operator has given v a copy's data after this time, and v still has that. */
 static bool has_chosen_data(const Skep__Volume *v, int64_t since)
 {
     const Skep__VolumeOperation *op = v != NULL ? v->last_move : NULL;
 
-    return op != NULL && op->forced && op->error[0] == '\0' && op->ended_at > since &&
-           volume_generation_max(v) < (uint64_t)(op->ended_at / TEXT_NS_PER_MS) + REFRESHES_MAX;
+    return op != NULL && op->chosen[0] != '\0' && op->ended_at > since &&
+           strcmp(op->chosen, volume_mark_of(v).identity) == 0;
 }
 
 /* The undo of a restore is no accident, nor is the change of the dump that follows from it. */

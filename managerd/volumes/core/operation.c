@@ -391,6 +391,8 @@ static void switch_holder(struct run *r, Skep__Volume *draft)
                 draft->copies[i]->kept_until = 0;
         }
     }
+    if (op->forced)
+        draft->operation->chosen = chosen.identity;
     draft->holder = op->target;
     draft->mirror_id = op->target_mirror_id;
     draft->seen_on = (char *)""; /* an inventory from before the switch says nothing about it */
