@@ -1,7 +1,8 @@
 /* Takes a drill through its phases, which follow from the stored steps and the verdict. Its steps
  * are PREPARE, those of a restore, an AWAIT for each service of the copy, a TEST for each check,
  * and REMOVE, whose service_ids list all that the drill creates, by id or as a volume's name. A
- * failed service adds LOGS, whose group is the container to read. */
+ * failed service adds LOGS, whose group is the container to read. The service_ids of PREPARE are
+ * production's services that were active when the drill began. */
 #include "managerd/backups/core/internal.h"
 
 #include "common/assert.h"
@@ -72,6 +73,18 @@ void drill_decide(struct backup_pass *p, Skep__BackupDrill__Outcome outcome, con
     }
 }
 
+/* The copy is planned from the services that are left, and would pass without the others. */
+static bool has_lost_original(const struct store *s, const Skep__BackupStep *choice)
+{
+    for (size_t i = 0; choice != NULL && i < choice->n_service_ids; i++) {
+        const Skep__Service *service = store_service(s, choice->service_ids[i]);
+
+        if (service == NULL || service->run_state != SKEP__RUN_STATE__RUN_ACTIVE)
+            return true;
+    }
+    return false;
+}
+
 static void give_way(struct backup_pass *p)
 {
     const struct store *s = p->env->store;
@@ -83,6 +96,9 @@ static void give_way(struct backup_pass *p)
         drill_decide(p, DRILL_OUTCOME(UNTRIED), "it took over 12 hours");
     else if (restore_under_way(s) != NULL)
         drill_decide(p, DRILL_OUTCOME(UNTRIED), "it gave way to a restore");
+    else if (has_lost_original(s, find_step(p->run, ACTION(PREPARE), true)))
+        drill_decide(p, DRILL_OUTCOME(UNTRIED),
+                     "a service was stopped or removed before the copy was made");
     else if (removal != NULL && !drill_has_room(p->env, store_node(s, removal->node_id), 0))
         drill_decide(p, DRILL_OUTCOME(UNTRIED),
                      "it gave way, because its node is down, drained or short of room or memory");

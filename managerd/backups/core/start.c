@@ -249,6 +249,11 @@ void backup_new_drill(struct backup_pass *p, const char *stack, const char *run_
     p->run->steps[0] = drill_new_step(p->arena, ACTION(PREPARE), (char *)stack);
     p->run->steps[0]->snapshot->run_id = (char *)run_id;
     p->run->steps[0]->snapshot->taken_at = at_ns;
+    EACH_OBJECT (Skep__Service, service, p->env->store, SKEP__KIND__KIND_SERVICE) {
+        if (drill_concerns(service, stack) && service->run_state == SKEP__RUN_STATE__RUN_ACTIVE)
+            LIST_ADD(p->arena, p->run->steps[0]->n_service_ids, p->run->steps[0]->service_ids,
+                     service->id);
+    }
 }
 
 static int check_may_start(const struct backup_pass *p, const Skep__BackupRunRequest *request,

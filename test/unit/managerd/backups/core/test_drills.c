@@ -356,6 +356,23 @@ TEST(the_network_stays_until_the_tasks_are_gone)
     ck_assert_uint_eq(store_count(f.s, SKEP__KIND__KIND_NETWORK), 0);
 }
 
+TEST_LOOP(a_drill_does_not_go_on_with_the_rest_of_a_project_that_is_taken_down, 0, 3)
+{
+    add_service("web", "");
+    begin_pass();
+    pass.repository = MESSAGE_NEW(&f.arena, backup_repository);
+    backup_new_drill(&pass, "shop", "", 0);
+    Skep__Service web = *store_service_named(f.s, "web");
+
+    web.run_state = _i == 0 ? web.run_state : SKEP__RUN_STATE__RUN_STOPPED;
+    if (_i == 2)
+        store_tx_remove(f.tx, SKEP__KIND__KIND_SERVICE, web.id, 0);
+    else
+        store_tx_update(f.tx, &web.base, 0, 0);
+    ck_assert_int_eq(fixture_apply(&f, NULL, NULL), 0);
+    ck_assert(outcome_after(1) == (_i == 0 ? DRILL_OUTCOME(UNKNOWN) : DRILL_OUTCOME(UNTRIED)));
+}
+
 TEST(the_copy_gives_way_when_memory_is_short)
 {
     start_copy();
