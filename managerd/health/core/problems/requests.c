@@ -15,12 +15,16 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/way_back.h"
 
+#define GAP_SLACK_NS (15 * TEXT_NS_PER_S) /* for a task to stop, or for its callers to reconnect   \
+                                           */
+
 enum { SERVICES_MAX = 12, LOGGED_MAX = 6, KILL_CLUE_MS = 60 * 1000 };
 
 struct search {
     struct scan *s;
     const Skep__Service *services[SERVICES_MAX]; /* the subject, and then the nearest first */
     size_t count;
+    int64_t first_ns, last_ns; /* of the failures */
 };
 
 struct clue {
@@ -171,6 +175,33 @@ static struct clue find_clue(struct search *c, const Skep__RouteTraffic *r)
     return clue;
 }
 
+/* A move, a restore or a restart is no fault, and the failures that it causes outlast it. */
+static struct clue clue_in_gap(const struct search *c, const Skep__Service *service)
+{
+    const struct store *store = c->s->store;
+    const struct verdict v = store_verdict(c->s->arena, store, service, c->s->now_ns);
+    int64_t back_ns = INT64_MAX;
+    struct store_iter it;
+
+    if (v.desired == 0 || service->meta->created_at > c->first_ns ||
+        reason_is_dependency(v.cause.reason))
+        return (struct clue){ 0 };
+    for (const Skep__Task *t = store_service_tasks(store, service->id, &it); t != NULL;
+         t = store_iter_next(&it)) {
+        if (t->running_at > c->first_ns)
+            back_ns = MIN(back_ns, t->running_at);
+        else if (t->running_at != 0 &&
+                 (!task_has_ended(t) || t->status->applied_at > c->first_ns + GAP_SLACK_NS))
+            return (struct clue){ 0 };
+    }
+    if (back_ns < c->last_ns - GAP_SLACK_NS)
+        return (struct clue){ 0 };
+    return (struct clue){ .object = &service->base,
+                          .fact = v.running > 0
+                                      ? "did not run when the failures began, but runs again"
+                                      : "has not run since the failures began" };
+}
+
 static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
 {
     scan_explain(s, p, "Possible cause: %s %s", object_name(clue.object), clue.fact);
@@ -195,12 +226,14 @@ static bool is_migration(const struct store *s, const ProtobufCMessage *object)
 }
 
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
-                          const Skep__RouteTraffic *r)
+                          const Skep__RouteTraffic *r, int64_t last_ns)
 {
-    struct search c = { .s = s, .services = { service }, .count = 1 };
-    const struct clue clue = find_clue(&c, r);
+    struct search c = { s, { service }, .count = 1, p->started_at, last_ns };
+    struct clue clue = find_clue(&c, r);
     const char *names = "";
 
+    for (size_t i = c.count; i-- > 1 && clue.object == NULL;)
+        clue = clue_in_gap(&c, c.services[i]);
     if (clue.object != NULL)
         follow_clue(s, p, clue);
     /* Any other fault explains the failures better than the data does. */
@@ -212,6 +245,11 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
     for (size_t i = 0; i < MIN(c.count, (size_t)LOGGED_MAX); i++)
         names = arena_printf(s->arena, "%s %s", names, object_name(&c.services[i]->base));
     scan_refer(s, p, "ctl service logs --since 30s --tail 10%s", names);
+}
+
+static int64_t wall_of(const struct scan *s, uint64_t at_ms)
+{
+    return s->now_ns - (int64_t)(s->facts->now_ms - MIN(at_ms, s->facts->now_ms)) * TEXT_NS_PER_MS;
 }
 
 void find_in_requests(struct scan *s, const void *object)
@@ -227,7 +265,8 @@ void find_in_requests(struct scan *s, const void *object)
         return;
     const Skep__RouteTraffic *r = list.routes[0];
     const bool alone = r->hosts[0] != '\0', few = r->state == TRAFFIC_STATE(SUSPECT);
-    const struct watch *w = &traffic_of_route(facts.traffic, s->id, r->route)->watch;
+    const struct route_traffic *route = traffic_of_route(facts.traffic, s->id, r->route);
+    const struct watch *w = &route->watch;
     const char *share = r->mostly ? "most" : "some";
     Skep__Problem *p = scan_report(
         s, PROBLEM_REQUESTS_FAILING,
@@ -235,6 +274,7 @@ void find_in_requests(struct scan *s, const void *object)
                      alone ? " through " : "", r->hosts),
         "%s%s%s", r->summary, r->passed_on ? "" : ": ", r->passed_on ? "" : r->causes[0]);
 
+    p->started_at = wall_of(s, traffic_failing_since_ms(route));
     if (r->passed_on)
         scan_detail(s, p, "%s", r->causes[0]);
     if (alone)
@@ -242,7 +282,7 @@ void find_in_requests(struct scan *s, const void *object)
     else if (w->served_in_a_row >= WATCH_RUN * (1 + w->spell.served_per_failure))
         scan_explain(s, p, "The latest %" PRIu64 " have succeeded", w->served_in_a_row);
     else
-        tell_of_tasks(s, p, object, r);
+        tell_of_tasks(s, p, object, r, wall_of(s, MAX(w->failure_ms, route->outage.last_ms)));
     scan_refer(s, p, "ctl why %s", s->name);
     if (alone || few)
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING;

@@ -286,6 +286,12 @@ bool outage_is_long(const struct outage *o)
            o->last_ms - o->since_ms >= OUTAGE_MS;
 }
 
+uint64_t traffic_failing_since_ms(const struct route_traffic *r)
+{
+    return MIN(r->outage.last_ms != 0 ? r->outage.since_ms : UINT64_MAX,
+               r->watch.spell.count > 0 ? r->watch.spell.since_ms : UINT64_MAX);
+}
+
 bool outage_was_planned(const struct service_traffic *service, const struct outage *o)
 {
     return o->lacks_task && service->changed_ms + OUTAGE_MS > o->since_ms &&

@@ -71,6 +71,8 @@ void traffic_advance(struct traffic *t, uint64_t now_ms);
 
 /* Tells whether the failures are so many and so far apart that only a served request ends them. */
 bool outage_is_long(const struct outage *o);
+/* Returns when the present failures began, or UINT64_MAX. */
+uint64_t traffic_failing_since_ms(const struct route_traffic *r);
 /* Tells whether a user's stop or update explains all the failures. */
 bool outage_was_planned(const struct service_traffic *service, const struct outage *o);
 /* Returns the requests of all routes through the host's proxy. Failures that another host's proxy
