@@ -360,16 +360,21 @@ static struct data_facts data_of(const struct why_facts *f, const Skep__Volume *
     return volume_view_facts(&view, v, NULL);
 }
 
-static bool is_about_data(const struct why_facts *f, const Skep__Problem *p)
+static bool is_about_volume(const struct why_facts *f, const Skep__Problem *p, const char *code)
 {
-    const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
-    bool found = m != NULL && strcmp(p->id, m->id) == 0;
+    bool found = false;
 
-    for (size_t i = 0; !found && i < f->volumes.count; i++)
+    for (size_t i = 0; !found && strcmp(p->code, code) == 0 && i < f->volumes.count; i++)
         found = strcmp(p->id, f->volumes.items[i]->volume->id) == 0 &&
-                strcmp(p->code, "volume-not-mirrored") == 0 &&
                 data_of(f, f->volumes.items[i]->volume).mounted;
     return found;
+}
+
+static bool is_about_mirror(const struct why_facts *f, const Skep__Problem *p)
+{
+    const Skep__Mirror *m = mirror_view_asked(&f->mirrors, f->service->spec);
+
+    return (m != NULL && strcmp(p->id, m->id) == 0) || is_about_volume(f, p, "volume-not-mirrored");
 }
 
 static bool is_about_host(const struct why_facts *f, const Skep__Problem *p)
@@ -427,6 +432,8 @@ static void add_surroundings(struct why_answer *w, const struct why_slots *slots
 {
     const struct why_facts *f = w->f;
     const bool has_entrance = f->task == NULL && takes_visitors(f);
+    /* A task that waits for a volume names the ways out itself, but one on a lost node does not. */
+    const bool names_ways = causes_at(slots, STEP_VOLUMES).count > 0;
     struct awaited on = update_awaited(f->service->update_status);
 
     for (size_t i = 0; i < slots->count && on.service[0] == '\0'; i++)
@@ -445,7 +452,9 @@ static void add_surroundings(struct why_answer *w, const struct why_slots *slots
             add_problem(w, "Entrance", p, false); /* the former holder may serve all visitors */
         } else if (is_about_host(f, p) && hosts++ < WHY_DETAILS_MAX) {
             add_problem(w, "Nodes", p, false);
-        } else if (is_about_data(f, p)) {
+        } else if (!names_ways && is_about_volume(f, p, "volume-unavailable")) {
+            add_problem(w, "Volumes", p, false);
+        } else if (is_about_mirror(f, p)) {
             add_problem(w, "Mirror", p, false); /* a service works with one copy too */
             w->mirror_has_problem = true;
         }

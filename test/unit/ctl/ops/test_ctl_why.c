@@ -583,6 +583,23 @@ TEST(a_service_whose_data_is_on_one_host_works_with_a_caveat)
     expect("ok", "but mirror web overflows");
 }
 
+TEST(a_task_on_a_lost_node_gets_the_ways_back_to_its_data)
+{
+    Skep__Object *volume = append(&facts.volumes, SKEP__OBJECT__OBJECT__NOT_SET);
+
+    (void)add_task(1, S(STARTING), "");
+    w1->status->state = SKEP__NODE_STATE__NODE_DOWN;
+    spec_set_all(&web->spec->base, &fx.arena,
+                 "task.container.mounts[0].type=VOLUME task.container.mounts[0].source=v");
+    spec_set_all(&volume->base, &fx.arena,
+                 "volume.id=v volume.spec.annotations.name=v volume.holder.node_id=w1 "
+                 "volume.claims[0].service=web");
+    (void)leader_lists("open[0].id=v open[0].code=volume-unavailable open[0].kind=volume "
+                       "open[0].name=v open[0].detail=failover open[0].severity=CRITICAL");
+    expect("failed", "without a working node");
+    expect("failed", "failover");
+}
+
 TEST(a_service_behind_a_failing_route_is_not_said_to_work)
 {
     Skep__ProblemListResponse *list = MESSAGE_NEW(&fx.arena, problem_list_response);
