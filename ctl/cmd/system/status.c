@@ -32,7 +32,7 @@ static const char *plural(size_t count)
     return count == 1 ? "" : "s";
 }
 
-/* Returns NULL if no service is known to be stopped. */
+/* Returns NULL if no service is stopped. */
 static const char *stopped_services(struct ctl *c)
 {
     struct objects found = { 0 };
@@ -40,7 +40,7 @@ static const char *stopped_services(struct ctl *c)
     size_t count = 0;
 
     if (object_list(ctl_context(c), SKEP__KIND__KIND_SERVICE, NULL, &found, &(struct err){ 0 }) < 0)
-        return NULL;
+        return "it was not checked whether services are stopped";
     for (size_t i = 0; i < found.count; i++) {
         const Skep__Service *s = found.items[i]->service;
 
