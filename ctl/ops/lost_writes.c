@@ -159,19 +159,20 @@ int lost_writes_fail_over(struct context *c, struct failover_wish wish, Protobuf
     return 0;
 }
 
-void lost_writes_of_node(struct context *c, const char *ref, bool force)
+bool lost_writes_of_node(struct context *c, const char *ref, bool force)
 {
     static const char gone[] =
         "Writes that only the removed host has are lost, unless it joins again";
     Skep__Node *node = NULL;
     struct err e = { 0 };
+    bool loses = false;
 
     if (node_get(c, ref, &node, &e) < 0 || !(force || node_is_down(node)))
-        return;
+        return false;
     struct what_if w = { .loss = { &node->id, 1, NULL } };
 
     if (what_if_read(c, &w, &e) < 0)
-        return;
+        return false;
     for (size_t i = 0; i < w.view.services.count; i++) {
         const Skep__Service *s = w.view.services.items[i]->service;
         const char *paths = "";
@@ -179,11 +180,12 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
 
         for (size_t k = 0; k < w.tasks.count; k++)
             ran_there |= strcmp(w.tasks.items[k]->task->service_id, s->id) == 0;
-        if (data_fate_of_folders(c->arena, s->spec, ran_there, &w.loss, &paths) != IF_LOST_STAYS &&
-            paths[0] != '\0')
-            tell(c,
-                 arena_printf(c->arena, "%s has %s on %s", service_name(s), paths, node_name(node)),
-                 0, gone);
+        if (data_fate_of_folders(c->arena, s->spec, ran_there, &w.loss, &paths) == IF_LOST_STAYS ||
+            paths[0] == '\0')
+            continue;
+        tell(c, arena_printf(c->arena, "%s has %s on %s", service_name(s), paths, node_name(node)),
+             0, gone);
+        loses = true;
     }
     for (size_t i = 0; i < w.volumes.count; i++) {
         const Skep__Volume *v = w.volumes.items[i]->volume;
@@ -193,13 +195,12 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
         const enum data_fate fate = data_fate_of(&disk, &w.loss);
 
         for (size_t k = 0; k < v->n_copies; k++) {
-            const Skep__VolumeCopy *copy = v->copies[k];
-
-            if (copy->role == ROLE(SUPERSEDED) && volume_copy_exists(copy) &&
-                copy->mirror_id[0] == '\0' && data_is_lost(&w.loss, copy->host->node_id))
-                lost_writes_of_copy(c, copy,
-                                    arena_printf(c->arena, "It is of the volume %s. %s",
-                                                 v->spec->annotations->name, gone));
+            if (!what_if_loses_aside(&w, v->copies[k]))
+                continue;
+            lost_writes_of_copy(c, v->copies[k],
+                                arena_printf(c->arena, "It is of the volume %s. %s",
+                                             v->spec->annotations->name, gone));
+            loses = true;
         }
         if ((v->n_claims == 0 && (!v->released || volume_is_missing(v))) ||
             fate == IF_LOST_FOLLOWS ||
@@ -208,6 +209,7 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
             (fate == IF_LOST_STAYS && !data_loses_last_copy(&d, &w.loss)))
             continue;
         lost_writes_of_volume(c, v, gone);
+        loses = true;
         for (size_t k = 0; d.mirror == NULL && k < v->n_copies; k++) {
             const Skep__VolumeCopy *copy = v->copies[k];
 
@@ -218,6 +220,7 @@ void lost_writes_of_node(struct context *c, const char *ref, bool force)
         if (d.mirror != NULL && d.second != NULL && strcmp(d.second->id, node->id) != 0)
             tell_of_side(c, d.mirror, mirror_standby_side(d.mirror));
     }
+    return loses;
 }
 
 int volume_send_failover(struct context *c, struct failover_wish wish, ProtobufCMessage **ret,

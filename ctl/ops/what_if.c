@@ -140,6 +140,31 @@ static void add_volumes(struct arena *a, const struct what_if *w, json_t *report
     (void)json_object_set_new(report, "Volumes", list);
 }
 
+bool what_if_loses_aside(const struct what_if *w, const Skep__VolumeCopy *copy)
+{
+    return copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED && volume_copy_exists(copy) &&
+           copy->mirror_id[0] == '\0' && data_is_lost(&w->loss, copy->host->node_id);
+}
+
+static void add_aside(struct arena *a, const struct what_if *w, json_t *report)
+{
+    json_auto_t *list = json_array();
+
+    for (size_t i = 0; i < w->volumes.count; i++) {
+        const Skep__Volume *v = w->volumes.items[i]->volume;
+
+        for (Skep__VolumeCopy **c = v->copies; c < v->copies + v->n_copies; c++) {
+            if (what_if_loses_aside(w, *c))
+                (void)json_array_append_new(
+                    list, json_pack("{sososo}", "ID", text_json(a, (*c)->id), "Name",
+                                    text_json(a, v->spec->annotations->name), "Node",
+                                    text_json(a, (*c)->host->hostname)));
+        }
+    }
+    if (json_array_size(list) > 0)
+        (void)json_object_set(report, "SetAside", list);
+}
+
 /* A mirror goes on only if its volumes do. */
 static json_t *mirror_json(struct arena *a, const struct what_if *w, const struct data_facts *d)
 {
@@ -305,6 +330,7 @@ json_t *what_if_report(struct arena *a, const struct what_if *w)
                   "Folders", folders);
 
     add_volumes(a, w, report);
+    add_aside(a, w, report);
     add_reboot_warnings(a, w, report);
     if (json_array_size(mirrors) > 0)
         (void)json_object_set(report, "Mirrors", mirrors);

@@ -215,6 +215,13 @@ static void print_folder(struct printer *p, const json_t *folder)
                   json_member_text(folder, "Service"));
 }
 
+static void print_aside(struct printer *p, const json_t *copy)
+{
+    (void)fprintf(p->out, "  %s on %s, copy %.12s: it may have writes that exist nowhere else\n",
+                  json_member_text(copy, "Name"), json_member_text(copy, "Node"),
+                  json_member_text(copy, "ID"));
+}
+
 static void print_data(struct printer *p, const json_t *list, long long count, const char *noun,
                        void (*print)(struct printer *p, const json_t *item))
 {
@@ -336,6 +343,7 @@ void what_if_print(FILE *out, const json_t *report)
 {
     const json_t *nodes = json_object_get(report, "Nodes");
     const json_t *folders = json_object_get(report, "Folders");
+    const json_t *aside = json_object_get(report, "SetAside");
     const json_t *doubts = json_object_get(report, "ImageWarnings");
     long long volumes = number_at(report, "VolumeCount"), images = number_at(report, "ImageCount");
     struct printer p = { .out = out };
@@ -359,6 +367,8 @@ void what_if_print(FILE *out, const json_t *report)
     print_containers(&p, json_object_get(report, "Containers"));
     print_mirrors(&p, report);
     print_data(&p, json_object_get(report, "Volumes"), volumes, "volume", print_volume);
+    print_data(&p, aside, (long long)json_array_size(aside), "set-aside volume", print_aside);
+    volumes += (long long)json_array_size(aside);
     print_data(&p, folders, (long long)json_array_size(folders), "folder", print_folder);
     print_data(&p, json_object_get(report, "Images"), images, "image", print_image);
     for (size_t i = 0; i < json_array_size(doubts); i++, images++)

@@ -46,13 +46,11 @@ static int ask_to_go_on(struct ctl *c, const char *question, struct err *e)
 }
 
 /* Returns whether there was a reason to warn. */
-static bool warn_of_lone_copies(struct ctl *c, const struct what_if *v)
+static bool warn_of(struct ctl *c, struct strings sentences)
 {
-    const struct strings lone = removal_lone_copies(&c->arena, v);
-
-    for (size_t i = 0; i < lone.count; i++)
-        (void)fprintf(c->err, "Warning: %s\n", lone.items[i]);
-    return lone.count > 0;
+    for (size_t i = 0; i < sentences.count; i++)
+        (void)fprintf(c->err, "Warning: %s\n", sentences.items[i]);
+    return sentences.count > 0;
 }
 
 static int send_drain(struct context *c, const char *node_id, struct err *e)
@@ -119,8 +117,11 @@ static int find_obstacles(struct ctl *c, const char *node_id, struct strings *re
         rc = foresee_drain(c, node_id, ret, e);
     if (rc == 0 && ret->count == 0)
         rc = what_if_plan(ctl_context(c), &v, e);
-    if (rc == 0 && ret->count == 0 && warn_of_lone_copies(c, &v))
+    if (rc == 0 && ret->count == 0 && warn_of(c, removal_lone_copies(&c->arena, &v)))
         rc = ask_to_go_on(c, "This data stays on a single host until you add another. Go on?", e);
+    if (rc == 0 && ret->count == 0 && warn_of(c, removal_set_aside(&c->arena, &v)))
+        rc = ask_to_go_on(c, "This data does not move, and Skep can no longer return to it. Go on?",
+                          e);
     return rc;
 }
 
@@ -169,7 +170,7 @@ int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has
         (void)fprintf(c->out, "\nThis data would be out of reach:\n");
     print_lines(c->out, &folders);
     print_lines(c->out, &copies);
-    (void)warn_of_lone_copies(c, &v);
+    (void)warn_of(c, removal_lone_copies(&c->arena, &v));
     *ret_has_data =
         folders.count + copies.count > 0 || json_array_size(json_object_get(report, "Images")) > 0;
     for (size_t i = 0; i < v.volumes.count; i++) {

@@ -216,6 +216,25 @@ struct strings removal_lone_copies(struct arena *a, const struct what_if *v)
     return found;
 }
 
+struct strings removal_set_aside(struct arena *a, const struct what_if *v)
+{
+    struct strings found = { 0 };
+
+    for (size_t i = 0; i < v->volumes.count; i++) {
+        const Skep__Volume *volume = v->volumes.items[i]->volume;
+
+        for (size_t k = 0; k < volume->n_copies; k++) {
+            if (what_if_loses_aside(v, volume->copies[k]))
+                strings_add(a, &found,
+                            arena_printf(a,
+                                         "this host has the copy %.12s of %s, which was set aside, "
+                                         "and may have writes that exist nowhere else.",
+                                         volume->copies[k]->id, volume->spec->annotations->name));
+        }
+    }
+    return found;
+}
+
 static bool is_of_global_service(const struct what_if *v, const Skep__Volume *volume)
 {
     for (size_t i = 0; i < v->view.services.count; i++) {

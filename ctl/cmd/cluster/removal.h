@@ -25,6 +25,8 @@ struct strings removal_last_copies(struct arena *a, const struct what_if *v);
 /* Returns a sentence for each mirror and volume that has one of its two copies on the node, if no
  * node is left to take that copy. The loss should be planned. */
 struct strings removal_lone_copies(struct arena *a, const struct what_if *v);
+/* Returns a sentence for each copy that was set aside on the node, which no drain moves. */
+struct strings removal_set_aside(struct arena *a, const struct what_if *v);
 /* Tells whether the volume is on the node, and has to leave it. A drain leaves it behind if no
  * service uses it, as after `compose down`. */
 bool removal_is_left_over(const struct what_if *v, const Skep__Volume *volume);

@@ -391,8 +391,12 @@ static int node_demote(struct ctl *c)
 
 static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
-    lost_writes_of_node(ctl_context(c), ref, flags_bool(c->flags, "force"));
-    int rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
+    const bool force = flags_bool(c->flags, "force");
+
+    if (lost_writes_of_node(ctl_context(c), ref, force) && !force && consent_has_terminal(c) &&
+        c->out_terminal != NULL && !user_confirms(c, "Remove the node?"))
+        return err_set(e, ERR_PRECONDITION, "node %.100s was not removed", ref);
+    int rc = node_send_remove(ctl_context(c), ref, force, e);
 
     /* `node demote` returns before Raft has removed the member. */
     for (int i = 0;
@@ -400,7 +404,7 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
         *e = (struct err){ 0 };
         rc = client_sleep(ctl_client(c), DEMOTION_POLL_MS, e);
         if (rc == 0)
-            rc = node_send_remove(ctl_context(c), ref, flags_bool(c->flags, "force"), e);
+            rc = node_send_remove(ctl_context(c), ref, force, e);
     }
     *(bool *)ctx |= rc == 0;
     if (rc == 0)

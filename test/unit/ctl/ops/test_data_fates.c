@@ -7,6 +7,7 @@
 #include "ctl/show/what_if.h"
 #include "managerd/plans/core/dry_run.h"
 #include "test/lib/data_situations.h"
+#include "test/lib/spec_text.h"
 #include "test/lib/store_objects.h"
 #include "test/lib/unit.h"
 
@@ -104,6 +105,26 @@ TEST_LOOP(what_if_prints_the_fate, 0, data_situation_count)
 
     says(report_of(&second, true), "shop would stay on n1");
     says(report_of(&second, false), "until there is a majority, and then stay on n1");
+}
+
+/* A drain leaves such a copy behind, on a host that has no volume any more. */
+TEST_LOOP(a_copy_that_was_set_aside_is_named_before_its_host_goes, 0, 2)
+{
+    const bool is_aside = _i == 0;
+
+    data_situation_store(&f, s = &data_situations[0]);
+    struct what_if w = lose("n2");
+    Skep__Object *o = MESSAGE_NEW(&f.arena, object);
+
+    spec_set_all(&o->base, &f.arena,
+                 "volume.spec.annotations.name=db volume.holder.node_id=n1 volume.copies[0].id=c0 "
+                 "volume.copies[0].host.node_id=n2 volume.copies[0].host.hostname=n2");
+    o->volume->copies[0]->role =
+        is_aside ? SKEP__VOLUME_COPY__ROLE__SUPERSEDED : SKEP__VOLUME_COPY__ROLE__MOVED_AWAY;
+    w.volumes = (struct objects){ .count = 1, .items = &o };
+    says(report_of(&w, true), is_aside ? "db on n2, copy c0" : "No volume or image");
+    ck_assert_int_eq(strstr(report_of(&w, true), "No volume or image") == NULL, is_aside);
+    ck_assert_uint_eq(removal_set_aside(&f.arena, &w).count, is_aside);
 }
 
 TEST_LOOP(up_prints_the_fate, 0, data_situation_count)

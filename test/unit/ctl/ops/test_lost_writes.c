@@ -1,6 +1,9 @@
 /* Checks that commands say which writes they give up. The manager refuses most of these requests,
  * so a statement that came after its request would be missing. */
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/message.h"
 #include "test/lib/ctl_fake.h"
@@ -86,6 +89,44 @@ TEST(a_command_says_first_which_writes_it_gives_up)
         result_free(&r);
         fake_deinit(&k);
     }
+}
+
+static const struct {
+    const char *volume, *option, *answer;
+    bool terminal, asks, removes;
+} removals[] = {
+    { COPY("SUPERSEDED"), NULL, "n\n", .terminal = true, .asks = true },
+    { COPY("SUPERSEDED"), NULL, "y\n", .terminal = true, .asks = true, .removes = true },
+    { COPY("SUPERSEDED"), "--force", "n\n", .terminal = true, .removes = true },
+    { COPY("SUPERSEDED"), NULL, "n\n", .removes = true },
+    { COPY("MOVED_AWAY"), NULL, "n\n", .terminal = true, .removes = true },
+};
+
+TEST_LOOP(a_person_is_asked_before_the_removal_of_a_node_gives_up_writes, 0, ARRAY_LEN(removals))
+{
+    struct fake k = { .terminal = removals[_i].terminal };
+    const int keyboard = posix_openpt(O_RDWR | O_NOCTTY), former = dup(STDIN_FILENO);
+
+    ck_assert(keyboard >= 0 && unlockpt(keyboard) == 0);
+    const int input = open(ptsname(keyboard), O_RDONLY | O_NOCTTY);
+
+    ck_assert(dup2(input, STDIN_FILENO) == STDIN_FILENO &&
+              write(keyboard, removals[_i].answer, 2) == 2);
+    clearerr(stdin);
+    fake_fill(&k);
+    add(&k, "cluster.feature_level=8", "cluster.spec.annotations.name=c");
+    add(&k, "node.status.state=NODE_DOWN", "node.id=w2 node.spec.annotations.name=w2");
+    add(&k, "volume.id=data volume.spec.annotations.name=data volume.holder.node_id=w1",
+        removals[_i].volume);
+    struct result r =
+        fake_run(&k, (const char *const[]){ "node", "rm", "w2", removals[_i].option, NULL });
+
+    ck_assert(dup2(former, STDIN_FILENO) == STDIN_FILENO && close(former) == 0 &&
+              close(input) == 0 && close(keyboard) == 0);
+    ck_assert_msg((strstr(r.out, "[y/N]") != NULL) == removals[_i].asks, "%s%s", r.out, r.err);
+    ck_assert_int_eq(k.mutations, removals[_i].removes);
+    result_free(&r);
+    fake_deinit(&k);
 }
 
 /* The fake manager accepts the prune, and leaves the copy as it is. */
