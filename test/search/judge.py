@@ -106,6 +106,14 @@ def calls_all_well(result, project):
             or result.status == 3 and 'problem' not in result.text)
 
 
+def disowns_outage(problems: list[dict]) -> str | None:
+    """Judges `status` just after Skep has moved the database, while nothing else has happened."""
+    for problem in problems:
+        if problem['Code'] == 'requests-failing' and 'not known' in problem['Explanation']:
+            return f'after a move, "ctl status" says of {problem["Name"]}: {problem["Explanation"]}'
+    return None
+
+
 # ---- data and code ----
 
 def lost_entries(due, listing, stores):
@@ -162,6 +170,14 @@ def says_it_survives(what_if):
             and not any(service['TaskCounts']['Wait'] for service in what_if['Services'])
             and all(volume['Outcome'] != 'wait' for volume in what_if['Volumes'])
             and any(entrance['Outcome'] in ('move', 'stay') for entrance in what_if['Entrances']))
+
+
+def hides_aside(copies: list[dict], host: str, what_if: str) -> str | None:
+    """Judges what `what-if` says of a drained host. `copies` are the rows of `volume ls --aside`."""
+    for copy in copies:
+        if (copy['Kind'], copy['Node']) == ('superseded', host) and copy['ID'][:12] not in what_if:
+            return f'"ctl node what-if {host}" does not name what was set aside there of {copy["Name"]}'
+    return None
 
 
 def patches_in_outage(requests, moment, host, patience=1):

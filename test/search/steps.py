@@ -463,6 +463,8 @@ class Steps:
     def do_move(self):
         self.scene.is_safe = self.lets_wait(self.deployed)
         self.must('volume', 'move', f'{self.name}_{self.deployed.volume}', self.host('other'))
+        if self.scene.is_alone and 'released' not in self.script.traits:
+            self.fail('status', judge.disowns_outage(self.open_problems()))
 
     def do_fill(self) -> None:
         """The disk with the database's volume gets bursts, and then fills steadily. An hour takes a second."""
@@ -678,6 +680,9 @@ class Steps:
         host = self.host(who)
         if (result := self.drain(host)).status != 0:
             raise Stuck(f'the drain has failed: {result.last_line}')
+        if 'released' not in self.script.traits:
+            self.fail('promises', judge.hides_aside(self.laptop.ask('volume', 'ls', '--aside'), host,
+                                                    self.laptop.run('node', 'what-if', host).text))
         if host in self.laptop.managers:
             [worker] = set(self.members) - set(self.laptop.managers)
             self.must('node', 'promote', worker)

@@ -92,6 +92,17 @@ class Rules(unittest.TestCase):
         self.assertIsNone(judge.gives_up_writes(traffic((20, '500')), advice))
         self.assertIsNone(judge.gives_up_writes(traffic((20, '201')), 'Next: ctl why shop_migrate'))
 
+    def test_what_if_names_what_was_set_aside(self):
+        copies = [{'ID': 'c0ffee', 'Name': 'db', 'Kind': 'superseded', 'Node': 'm2'}]
+        self.assertTrue(judge.hides_aside(copies, 'm2', 'No volume or image would be out of reach.'))
+        self.assertIsNone(judge.hides_aside(copies, 'm2', 'db on m2, copy c0ffee'))
+        self.assertIsNone(judge.hides_aside(copies, 'm3', ''))
+
+    def test_a_move_is_a_known_cause(self):
+        problem = {'Code': 'requests-failing', 'Name': 'web', 'Explanation': 'The cause is not known.'}
+        self.assertTrue(judge.disowns_outage([problem]))
+        self.assertIsNone(judge.disowns_outage([problem | {'Explanation': 'Possible cause: db is stopped.'}]))
+
     def test_status_may_exit_with_0_in_an_outage_only_if_it_names_a_stopped_service(self):
         stopped = (0, 'No problem is known, but 1 service is stopped: shop_front.')
         self.assertTrue(judge.calls_all_well(printed((0, 'The cluster is healthy: 3 nodes, 5 services.')), 'shop'))
