@@ -23,6 +23,8 @@ const struct kind_row *command_kind(struct ctl *c);
 bool read_secret_line(struct ctl *c, const char *prompt, char *ret, int size);
 /* Asks the user to confirm a warning; every answer but yes means no. */
 bool user_confirms(struct ctl *c, const char *warning);
+/* Tells whether a person would see that question and the warnings before it, and can answer. */
+bool user_is_present(const struct ctl *c);
 /* Prints tasks as `service ps` and `node ps` do. Returns the exit status. */
 int tasks_print(struct ctl *c, const struct objects *tasks, const struct objects *services);
 /* Fetches the tasks that pass f, of any service, and prints them likewise. */

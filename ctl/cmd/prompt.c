@@ -7,6 +7,11 @@
 #include "common/saved_text.h"
 #include "ctl/cmd/cmd.h"
 
+bool user_is_present(const struct ctl *c)
+{
+    return c->out_terminal != NULL && c->err_terminal != NULL && isatty(STDIN_FILENO);
+}
+
 bool user_confirms(struct ctl *c, const char *warning)
 {
     char answer[16];

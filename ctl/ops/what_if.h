@@ -39,7 +39,7 @@ int what_if_plan(struct context *c, struct what_if *w, struct err *e) MUST_CHECK
 /* Calls data_fate_of_folders(). Pure. */
 enum data_fate what_if_folders(struct arena *a, const struct what_if *w, const Skep__Service *s,
                                const char **ret_paths);
-/* Tells whether a restore or a failover has set this copy aside on a lost node. No drain moves it,
+/* Tells whether this copy is superseded, and on a lost node. No drain moves it,
  * and it may have writes that exist nowhere else. Pure. */
 bool what_if_loses_aside(const struct what_if *w, const Skep__VolumeCopy *copy);
 /* Describes a planned loss. The caller owns the result. Pure. */

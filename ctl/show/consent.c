@@ -6,7 +6,7 @@
 #include "ctl/show/cluster_name.h"
 #include "ctl/show/terminal.h"
 
-bool consent_has_terminal(const struct ctl *c)
+static bool has_terminal(const struct ctl *c)
 {
     return c->err_terminal != NULL && isatty(STDIN_FILENO);
 }
@@ -22,7 +22,7 @@ int consent_ask(struct ctl *c, char *const *harms, size_t count, struct err *e)
         (void)fprintf(c->err, "%s\n", terminal_line(&c->arena, harms[i]));
     if (c->consent.given && c->consent.ask == NULL) /* by --yes */
         return 0;
-    if (consent_has_terminal(c)) {
+    if (has_terminal(c)) {
         (void)fprintf(c->err, "Do this in cluster %s? [y/N] ", cluster);
         (void)fflush(c->err);
         if (fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y'))
@@ -35,7 +35,7 @@ int consent_ask(struct ctl *c, char *const *harms, size_t count, struct err *e)
 
 int consent_ask_or_warn(struct ctl *c, char *const *risks, size_t count, struct err *e)
 {
-    if (c->consent.ask != NULL && consent_has_terminal(c) && !client_is_dry(c->client))
+    if (c->consent.ask != NULL && has_terminal(c) && !client_is_dry(c->client))
         return consent_ask(c, risks, count, e);
     for (size_t i = 0; i < count; i++)
         (void)fprintf(c->err, "Warning: %s\n", terminal_line(&c->arena, risks[i]));

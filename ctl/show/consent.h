@@ -6,8 +6,6 @@
 #include "ctl/cli/cli.h"
 #include "proto/plan.pb-c.h"
 
-/* Tells whether a person can be asked. */
-bool consent_has_terminal(const struct ctl *c);
 /* Reads --yes. Without it, a command that has this option asks when a write is refused. */
 void consent_init(struct ctl *c);
 /* Lists the harms and asks, also after an earlier question. Fails without a terminal. */

@@ -119,7 +119,8 @@ static int find_obstacles(struct ctl *c, const char *node_id, struct strings *re
         rc = what_if_plan(ctl_context(c), &v, e);
     if (rc == 0 && ret->count == 0 && warn_of(c, removal_lone_copies(&c->arena, &v)))
         rc = ask_to_go_on(c, "This data stays on a single host until you add another. Go on?", e);
-    if (rc == 0 && ret->count == 0 && warn_of(c, removal_set_aside(&c->arena, &v)))
+    if (rc == 0 && ret->count == 0 && warn_of(c, removal_set_aside(&c->arena, &v)) &&
+        user_is_present(c))
         rc = ask_to_go_on(c, "This data does not move, and Skep can no longer return to it. Go on?",
                           e);
     return rc;

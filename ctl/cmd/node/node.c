@@ -393,8 +393,8 @@ static int remove_one(struct ctl *c, const char *ref, void *ctx, struct err *e)
 {
     const bool force = flags_bool(c->flags, "force");
 
-    if (lost_writes_of_node(ctl_context(c), ref, force) && !force && consent_has_terminal(c) &&
-        c->out_terminal != NULL && !user_confirms(c, "Remove the node?"))
+    if (lost_writes_of_node(ctl_context(c), ref, force) && !force && user_is_present(c) &&
+        !user_confirms(c, "Remove the node?"))
         return err_set(e, ERR_PRECONDITION, "node %.100s was not removed", ref);
     int rc = node_send_remove(ctl_context(c), ref, force, e);
 

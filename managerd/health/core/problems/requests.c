@@ -15,8 +15,9 @@
 #include "managerd/model/spec.h"
 #include "managerd/model/way_back.h"
 
-#define GAP_SLACK_NS (15 * TEXT_NS_PER_S) /* for a task to stop, or for its callers to reconnect   \
-                                           */
+#define GAP_SLACK_NS                                                                               \
+    (15 * TEXT_NS_PER_S) /* for a task to stop, or for its callers to reconnect                    \
+                          */
 
 enum { SERVICES_MAX = 12, LOGGED_MAX = 6, KILL_CLUE_MS = 60 * 1000 };
 
@@ -180,7 +181,7 @@ static struct clue clue_in_gap(const struct search *c, const Skep__Service *serv
 {
     const struct store *store = c->s->store;
     const struct verdict v = store_verdict(c->s->arena, store, service, c->s->now_ns);
-    int64_t back_ns = INT64_MAX;
+    int64_t gone_ns = 0, back_ns = INT64_MAX;
     struct store_iter it;
 
     if (v.desired == 0 || service->meta->created_at > c->first_ns ||
@@ -190,16 +191,15 @@ static struct clue clue_in_gap(const struct search *c, const Skep__Service *serv
          t = store_iter_next(&it)) {
         if (t->running_at > c->first_ns)
             back_ns = MIN(back_ns, t->running_at);
-        else if (t->running_at != 0 &&
-                 (!task_has_ended(t) || t->status->applied_at > c->first_ns + GAP_SLACK_NS))
-            return (struct clue){ 0 };
+        else if (t->running_at != 0)
+            gone_ns = MAX(gone_ns, task_has_ended(t) ? t->status->applied_at : INT64_MAX);
     }
-    if (back_ns < c->last_ns - GAP_SLACK_NS)
+    if (gone_ns > MIN(back_ns, c->first_ns + GAP_SLACK_NS) || back_ns < c->last_ns - GAP_SLACK_NS)
         return (struct clue){ 0 };
     return (struct clue){ .object = &service->base,
                           .fact = v.running > 0
-                                      ? "did not run when the failures began, but runs again"
-                                      : "has not run since the failures began" };
+                                      ? "did not run around the first failure, but runs again"
+                                      : "has not run since around the first failure" };
 }
 
 static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
@@ -226,9 +226,9 @@ static bool is_migration(const struct store *s, const ProtobufCMessage *object)
 }
 
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
-                          const Skep__RouteTraffic *r, int64_t last_ns)
+                          const Skep__RouteTraffic *r, int64_t first_ns, int64_t last_ns)
 {
-    struct search c = { s, { service }, .count = 1, p->started_at, last_ns };
+    struct search c = { s, { service }, .count = 1, first_ns, last_ns };
     struct clue clue = find_clue(&c, r);
     const char *names = "";
 
@@ -267,6 +267,7 @@ void find_in_requests(struct scan *s, const void *object)
     const bool alone = r->hosts[0] != '\0', few = r->state == TRAFFIC_STATE(SUSPECT);
     const struct route_traffic *route = traffic_of_route(facts.traffic, s->id, r->route);
     const struct watch *w = &route->watch;
+    const uint64_t first_ms = traffic_failing_since_ms(route);
     const char *share = r->mostly ? "most" : "some";
     Skep__Problem *p = scan_report(
         s, PROBLEM_REQUESTS_FAILING,
@@ -274,7 +275,9 @@ void find_in_requests(struct scan *s, const void *object)
                      alone ? " through " : "", r->hosts),
         "%s%s%s", r->summary, r->passed_on ? "" : ": ", r->passed_on ? "" : r->causes[0]);
 
-    p->started_at = wall_of(s, traffic_failing_since_ms(route));
+    /* The problem itself begins only when the failures have lasted, and no fault hides them. */
+    if (!alone && first_ms != UINT64_MAX)
+        scan_explain(s, p, "The failures began %s", scan_when(s, wall_of(s, first_ms)));
     if (r->passed_on)
         scan_detail(s, p, "%s", r->causes[0]);
     if (alone)
@@ -282,7 +285,8 @@ void find_in_requests(struct scan *s, const void *object)
     else if (w->served_in_a_row >= WATCH_RUN * (1 + w->spell.served_per_failure))
         scan_explain(s, p, "The latest %" PRIu64 " have succeeded", w->served_in_a_row);
     else
-        tell_of_tasks(s, p, object, r, wall_of(s, MAX(w->failure_ms, route->outage.last_ms)));
+        tell_of_tasks(s, p, object, r, wall_of(s, first_ms),
+                      wall_of(s, MAX(w->failure_ms, route->outage.last_ms)));
     scan_refer(s, p, "ctl why %s", s->name);
     if (alone || few)
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING;

@@ -216,8 +216,6 @@ TEST_LOOP(a_gap_behind_the_route_explains_only_the_failures_of_its_time, 0, 2)
     protect(false);
     deploy("db", "db:1", "");
     deploy("web", "web:1", FRONT);
-    const int64_t began_ns = w->wall_ns;
-
     noise_percent = 100;
     visit(_i * 30);
     set_run_state("db", SKEP__RUN_STATE__RUN_STOPPED);
@@ -226,9 +224,21 @@ TEST_LOOP(a_gap_behind_the_route_explains_only_the_failures_of_its_time, 0, 2)
     visit(5);
     const Skep__Problem *p = problem("web", "requests-failing");
 
-    contains(p->explanation, _i == 0 ? "db did not run when the failures began" : "not known");
-    ck_assert(llabs(p->started_at - began_ns) <= 2 * TEXT_NS_PER_S);
+    contains(p->explanation, _i == 0 ? "cause: db did not run" : "not known");
+    contains(p->explanation, _i == 0 ? "began 24 seconds ago" : "began 54 seconds ago");
     visit(30);
+    contains(problem("web", "requests-failing")->explanation, "not known");
+}
+
+TEST(an_update_that_starts_first_leaves_no_gap)
+{
+    protect(false);
+    deploy("db", "db:1", FIRST);
+    deploy("web", "web:1", FRONT);
+    noise_percent = 100;
+    visit(3);
+    send("db", "db:2", FIRST);
+    visit(10);
     contains(problem("web", "requests-failing")->explanation, "not known");
 }
 
