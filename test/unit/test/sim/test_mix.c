@@ -729,6 +729,11 @@ TEST(a_move_onto_a_mirror_leaves_no_second_record_of_an_empty_namesake)
     ck_assert_str_eq(mix_run_releases(UINT64_C(10073766157491939), NULL).broken, "");
 }
 
+TEST(a_task_on_a_lost_host_does_not_keep_its_slot_beside_another_outdated_version)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10028968126194384), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);

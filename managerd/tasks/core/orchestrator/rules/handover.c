@@ -38,16 +38,15 @@ static const Skep__Task *placed_successor(const struct slot *s)
 }
 
 /* Tells whether the unreachable task can still keep its slot although `next` has a node. It cannot
- * if `next` may have taken its data or its address. */
+ * if `next` is another version, or may have taken its data or its address. */
 static bool may_keep_slot(struct pass *p, const struct slot *s, const Skep__Task *next)
 {
     const Skep__ServiceSpec *spec = service_spec_of(p, next);
 
     if (spec->mode_case != SKEP__SERVICE_SPEC__MODE_REPLICATED ||
         (next->move != NULL && !next->move->heals) ||
-        service_task_stale(p, s->unreachable) != service_task_stale(p, next) ||
-        revision_after(p, s->unreachable) != revision_after(p, next) || next->left_volume != NULL ||
-        task_follows_volume(p, s->unreachable))
+        !service_specs_agree(service_spec_of(p, s->unreachable), spec) ||
+        next->left_volume != NULL || task_follows_volume(p, s->unreachable))
         return false;
     return settings_allow_overlap(p) ||
            (!settings_write_volume(spec) && !p->single_writer && !p->stops_first &&
