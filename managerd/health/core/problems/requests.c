@@ -5,19 +5,18 @@
 #include <strings.h>
 
 #include "common/model/compose_rules.h"
+#include "common/model/data.h"
 #include "common/model/host_check.h"
 #include "common/model/reason.h"
 #include "common/model/requests.h"
 #include "common/text_list.h"
 #include "managerd/health/core/problems/scan.h"
+#include "managerd/health/core/timeline/timeline.h"
 #include "managerd/https/core/traffic/findings.h"
 #include "managerd/model/protected.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/way_back.h"
-
-#define GAP_SLACK_NS                                                                               \
-    (15 * TEXT_NS_PER_S) /* for a task to stop, or for its callers to reconnect                    \
-                          */
+#include "managerd/store/each.h"
 
 enum { SERVICES_MAX = 12, LOGGED_MAX = 6, KILL_CLUE_MS = 60 * 1000 };
 
@@ -25,7 +24,6 @@ struct search {
     struct scan *s;
     const Skep__Service *services[SERVICES_MAX]; /* the subject, and then the nearest first */
     size_t count;
-    int64_t first_ns, last_ns; /* of the failures */
 };
 
 struct clue {
@@ -176,32 +174,6 @@ static struct clue find_clue(struct search *c, const Skep__RouteTraffic *r)
     return clue;
 }
 
-/* A move, a restore or a restart is no fault, and the failures that it causes outlast it. */
-static struct clue clue_in_gap(const struct search *c, const Skep__Service *service)
-{
-    const struct store *store = c->s->store;
-    const struct verdict v = store_verdict(c->s->arena, store, service, c->s->now_ns);
-    int64_t gone_ns = 0, back_ns = INT64_MAX;
-    struct store_iter it;
-
-    if (v.desired == 0 || service->meta->created_at > c->first_ns ||
-        reason_is_dependency(v.cause.reason))
-        return (struct clue){ 0 };
-    for (const Skep__Task *t = store_service_tasks(store, service->id, &it); t != NULL;
-         t = store_iter_next(&it)) {
-        if (t->running_at > c->first_ns)
-            back_ns = MIN(back_ns, t->running_at);
-        else if (t->running_at != 0)
-            gone_ns = MAX(gone_ns, task_has_ended(t) ? t->status->applied_at : INT64_MAX);
-    }
-    if (gone_ns > MIN(back_ns, c->first_ns + GAP_SLACK_NS) || back_ns < c->last_ns - GAP_SLACK_NS)
-        return (struct clue){ 0 };
-    return (struct clue){ .object = &service->base,
-                          .fact = v.running > 0
-                                      ? "did not run around the first failure, but runs again"
-                                      : "has not run since around the first failure" };
-}
-
 static void follow_clue(struct scan *s, Skep__Problem *p, struct clue clue)
 {
     scan_explain(s, p, "Possible cause: %s %s", object_name(clue.object), clue.fact);
@@ -225,15 +197,40 @@ static bool is_migration(const struct store *s, const ProtobufCMessage *object)
     return service != NULL && way_back_is_awaited(s, service->spec);
 }
 
-static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
-                          const Skep__RouteTraffic *r, int64_t first_ns, int64_t last_ns)
+/* Returns what Skep has just done to a stack's data, or NULL. The failures outlast that. */
+static const char *last_interruption(const struct scan *s, const char *stack)
 {
-    struct search c = { s, { service }, .count = 1, first_ns, last_ns };
-    struct clue clue = find_clue(&c, r);
+    const Skep__Problem *last = NULL;
+
+    if (stack == NULL || s->facts->timeline == NULL)
+        return NULL;
+    EACH_OBJECT (Skep__Volume, v, s->store, SKEP__KIND__KIND_VOLUME) {
+        if (volume_moving(v) != NULL && v->operation->holds_tasks && strcmp(v->stack, stack) == 0)
+            return arena_printf(s->arena, "volume %s is being moved", object_name(&v->base));
+    }
+    const struct timeline_entries all = timeline_all(s->facts->timeline, s->store, s->arena);
+
+    for (const Skep__TimelineEntry **e = all.at; e < all.at + all.count; e++) {
+        const Skep__Problem *what = (*e)->what;
+
+        if (((*e)->type == ENTRY(MOVE) || (*e)->type == ENTRY(FAILOVER)) &&
+            strcmp((*e)->stack, stack) == 0 && strcmp(what->kind, "node") != 0 &&
+            (last == NULL || what->started_at > last->started_at))
+            last = what;
+    }
+    if (last == NULL || s->now_ns - last->started_at > WATCH_QUIET_MS * TEXT_NS_PER_MS)
+        return NULL;
+    return arena_printf(s->arena, "%s %s %s %s", last->kind, last->name, last->summary,
+                        scan_when(s, last->started_at));
+}
+
+static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+                          const Skep__RouteTraffic *r)
+{
+    struct search c = { .s = s, .services = { service }, .count = 1 };
+    const struct clue clue = find_clue(&c, r);
     const char *names = "";
 
-    for (size_t i = c.count; i-- > 1 && clue.object == NULL;)
-        clue = clue_in_gap(&c, c.services[i]);
     if (clue.object != NULL)
         follow_clue(s, p, clue);
     /* Any other fault explains the failures better than the data does. */
@@ -241,15 +238,15 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
         name_return_with_data(s, p, service, true);
     if (clue.object != NULL || !r->passed_on)
         return;
-    scan_explain(s, p, "The cause is not known");
+    const char *interruption = last_interruption(s, compose_label(service->spec, STACK_LABEL));
+
+    if (interruption != NULL)
+        scan_explain(s, p, "The %s, which interrupts its services", interruption);
+    else
+        scan_explain(s, p, "The cause is not known");
     for (size_t i = 0; i < MIN(c.count, (size_t)LOGGED_MAX); i++)
         names = arena_printf(s->arena, "%s %s", names, object_name(&c.services[i]->base));
     scan_refer(s, p, "ctl service logs --since 30s --tail 10%s", names);
-}
-
-static int64_t wall_of(const struct scan *s, uint64_t at_ms)
-{
-    return s->now_ns - (int64_t)(s->facts->now_ms - MIN(at_ms, s->facts->now_ms)) * TEXT_NS_PER_MS;
 }
 
 void find_in_requests(struct scan *s, const void *object)
@@ -276,8 +273,9 @@ void find_in_requests(struct scan *s, const void *object)
         "%s%s%s", r->summary, r->passed_on ? "" : ": ", r->passed_on ? "" : r->causes[0]);
 
     /* The problem itself begins only when the failures have lasted, and no fault hides them. */
-    if (!alone && first_ms != UINT64_MAX)
-        scan_explain(s, p, "The failures began %s", scan_when(s, wall_of(s, first_ms)));
+    if (!alone && first_ms <= facts.now_ms)
+        scan_explain(s, p, "The failures began %s",
+                     scan_when(s, s->now_ns - (int64_t)(facts.now_ms - first_ms) * TEXT_NS_PER_MS));
     if (r->passed_on)
         scan_detail(s, p, "%s", r->causes[0]);
     if (alone)
@@ -285,8 +283,7 @@ void find_in_requests(struct scan *s, const void *object)
     else if (w->served_in_a_row >= WATCH_RUN * (1 + w->spell.served_per_failure))
         scan_explain(s, p, "The latest %" PRIu64 " have succeeded", w->served_in_a_row);
     else
-        tell_of_tasks(s, p, object, r, wall_of(s, first_ms),
-                      wall_of(s, MAX(w->failure_ms, route->outage.last_ms)));
+        tell_of_tasks(s, p, object, r);
     scan_refer(s, p, "ctl why %s", s->name);
     if (alone || few)
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING;

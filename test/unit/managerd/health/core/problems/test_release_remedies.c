@@ -163,7 +163,7 @@ TEST_LOOP(an_outage_after_a_release_gets_no_rollback, 0, 2)
     const Skep__Problem *p =
         advises("web", "requests-failing", "ctl service logs --since 30s --tail 10 web");
 
-    contains(p->explanation, "The cause is not known.");
+    contains(p->explanation, "began 19 seconds ago. The cause is not known.");
     ck_assert_ptr_null(strstr(p->explanation, "revision"));
 }
 
@@ -198,48 +198,6 @@ TEST_LOOP(an_unrelated_paused_update_is_the_last_clue_and_gives_no_rollback, 0, 
     noise_percent = 100;
     visit(20);
     advises("web", "requests-failing", _i == 0 ? "ctl why worker" : "ctl why db");
-}
-
-static void set_run_state(const char *name, Skep__RunState state)
-{
-    Skep__Service service = *world_service(w, name);
-
-    service.run_state = state;
-    service.start_count += state == SKEP__RUN_STATE__RUN_ACTIVE;
-    store_tx_update(w->tx, &service.base, 0, 0);
-    ck_assert_int_eq(world_apply(w, w->tx), 0);
-}
-
-/* A move or a restore stops the database. In the second case, requests had failed long before. */
-TEST_LOOP(a_gap_behind_the_route_explains_only_the_failures_of_its_time, 0, 2)
-{
-    protect(false);
-    deploy("db", "db:1", "");
-    deploy("web", "web:1", FRONT);
-    noise_percent = 100;
-    visit(_i * 30);
-    set_run_state("db", SKEP__RUN_STATE__RUN_STOPPED);
-    visit(20);
-    set_run_state("db", SKEP__RUN_STATE__RUN_ACTIVE);
-    visit(5);
-    const Skep__Problem *p = problem("web", "requests-failing");
-
-    contains(p->explanation, _i == 0 ? "cause: db did not run" : "not known");
-    contains(p->explanation, _i == 0 ? "began 24 seconds ago" : "began 54 seconds ago");
-    visit(30);
-    contains(problem("web", "requests-failing")->explanation, "not known");
-}
-
-TEST(an_update_that_starts_first_leaves_no_gap)
-{
-    protect(false);
-    deploy("db", "db:1", FIRST);
-    deploy("web", "web:1", FRONT);
-    noise_percent = 100;
-    visit(3);
-    send("db", "db:2", FIRST);
-    visit(10);
-    contains(problem("web", "requests-failing")->explanation, "not known");
 }
 
 TEST(the_front_has_the_rollback_of_the_release_that_broke_its_route)
