@@ -44,9 +44,10 @@ void lost_writes_of_volume(struct context *c, const Skep__Volume *v, const char 
 void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const char *loss)
 {
     const char *role = copy->role == ROLE(STANDBY) ? "standby" : "former";
-    const char *event = copy->role == ROLE(SUPERSEDED) ? "last seen in use, or found," : "taken";
+    const char *event =
+        copy->role == ROLE(SUPERSEDED) ? "went out of use at the latest" : "was taken";
 
-    tell(c, arena_printf(c->arena, "The %s copy on %s was %s", role, copy->host->hostname, event),
+    tell(c, arena_printf(c->arena, "The %s copy on %s %s", role, copy->host->hostname, event),
          copy->taken_at, loss);
 }
 
