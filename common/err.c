@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define RELAYED "Error response from daemon: "
-
 PRINTF(3, 0) static void vset(struct err *e, int code, const char *format, va_list args)
 {
     if (e == NULL)
@@ -14,7 +12,7 @@ PRINTF(3, 0) static void vset(struct err *e, int code, const char *format, va_li
     e->code = code;
     e->reason = REASON(NONE);
     e->relayed = false;
-    (void)vsnprintf(e->message, sizeof(e->message), format, args); /* cutting is documented */
+    (void)vsnprintf(e->message, ERR_MESSAGE_BYTES_MAX, format, args); /* cutting is documented */
 }
 
 int err_set(struct err *e, enum err_code code, const char *format, ...)
@@ -38,14 +36,15 @@ int err_errno(struct err *e, int errno_value, const char *format, ...)
     if (e != NULL) {
         size_t used = strlen(e->message);
 
-        (void)snprintf(e->message + used, sizeof(e->message) - used, ": %s", strerror(errno_value));
+        (void)snprintf(e->message + used, ERR_MESSAGE_BYTES_MAX - used, ": %s",
+                       strerror(errno_value));
     }
     return rc;
 }
 
 int err_wrap(struct err *e, int rc, const char *format, ...)
 {
-    char tail[ERR_MESSAGE_BYTES_MAX + sizeof(": ")];
+    char tail[ERR_RELAYED_BYTES_MAX + sizeof(": ")];
     va_list args;
 
     if (e == NULL)
@@ -57,8 +56,8 @@ int err_wrap(struct err *e, int rc, const char *format, ...)
     vset(e, rc < 0 ? -rc : rc, format, args);
     va_end(args);
     size_t used = strlen(e->message);
-    (void)snprintf(e->message + used, sizeof(e->message) - used, "%.*s",
-                   (int)(sizeof(e->message) - used - 1), tail);
+    (void)snprintf(e->message + used, ERR_MESSAGE_BYTES_MAX - used, "%.*s",
+                   (int)(ERR_MESSAGE_BYTES_MAX - used - 1), tail);
     return err_because(e, reason, rc);
 }
 
@@ -71,10 +70,12 @@ int err_because(struct err *e, Skep__Reason reason, int rc)
 
 int err_relay(struct err *e, enum err_code code, Skep__Reason reason, const char *message)
 {
-    int rc = err_set(e, code, RELAYED "%s", message);
+    int rc = err_set(e, code, ERR_RELAYED);
 
-    if (e != NULL)
+    if (e != NULL) {
+        (void)snprintf(e->message + strlen(ERR_RELAYED), ERR_MESSAGE_BYTES_MAX, "%s", message);
         e->relayed = true;
+    }
     return err_because(e, reason, rc);
 }
 
@@ -100,7 +101,7 @@ const char *err_message(const struct err *e, int rc)
 
 const char *err_bare_message(const struct err *e, int rc)
 {
-    return e != NULL && e->relayed ? e->message + strlen(RELAYED) : err_message(e, rc);
+    return e != NULL && e->relayed ? e->message + strlen(ERR_RELAYED) : err_message(e, rc);
 }
 
 int err_from_errno(int errno_value)

@@ -48,11 +48,14 @@ enum err_code {
 #undef X
 };
 
+#define ERR_RELAYED "Error response from daemon: "
 enum { ERR_MESSAGE_BYTES_MAX = 240 };
+/* A daemon fits its advice into a message, so the introduction has room of its own. */
+enum { ERR_RELAYED_BYTES_MAX = ERR_MESSAGE_BYTES_MAX + sizeof(ERR_RELAYED) - 1 };
 
 struct err {
     int code; /* ERR_*, positive; 0 when unset */
-    char message[ERR_MESSAGE_BYTES_MAX];
+    char message[ERR_RELAYED_BYTES_MAX];
     Skep__Reason reason; /* set where a caller must tell errors with the same code apart */
     bool relayed;        /* the message is that of err_relay(), unchanged */
 };

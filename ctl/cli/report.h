@@ -30,7 +30,7 @@ struct report {
     FILE *json; /* standard output with --progress=json, else NULL */
     bool detailed;
     enum outcome outcome;
-    char error[ERR_MESSAGE_BYTES_MAX]; /* the last one that the command printed */
+    char error[ERR_RELAYED_BYTES_MAX]; /* the last one that the command printed */
 };
 
 /* Calls run with the reporting that the options of c->cmd ask for; returns the exit status. */

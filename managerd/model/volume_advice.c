@@ -285,7 +285,7 @@ int volume_advise(const struct core_env *env, const Skep__Volume *v, int rc, str
 
     if (e == NULL)
         return rc;
-    size_t used = strlen(e->message), room = sizeof(e->message) - used;
+    size_t used = strlen(e->message), room = ERR_MESSAGE_BYTES_MAX - used;
     static const char warning[] = "; that node " UNHEARD_WARNING;
     const char *ways = list_ways(&w, room - 1);
     bool warns = v->mirror_id[0] == '\0' && strlen(ways) + sizeof(warning) <= room &&

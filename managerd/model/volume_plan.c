@@ -430,7 +430,7 @@ static int add_first_step(const struct plan *p, int rc, struct err *e)
         return rc;
     const size_t used = strlen(e->message);
 
-    (void)snprintf(e->message + used, sizeof(e->message) - used, "; first %s", p->first_step);
+    (void)snprintf(e->message + used, ERR_MESSAGE_BYTES_MAX - used, "; first %s", p->first_step);
     return rc;
 }
 

@@ -22,7 +22,7 @@ struct sim_full {
     bool fatal;             /* the process has to end */
     bool excused;           /* to do so: an fsync has failed */
     uint64_t busy_until_ms; /* with one iteration of its loop */
-    char reason[ERR_MESSAGE_BYTES_MAX];
+    char reason[ERR_RELAYED_BYTES_MAX];
     struct buf install; /* a snapshot, on its way into the machine */
 };
 

@@ -100,7 +100,7 @@ static const char *find_run_by_earlier_names(struct planner *p, const struct bac
 /* An error would cut the command in a long reason, so a dry run goes on to show it. */
 static int refuse_for_gap(const struct planner *p, const Skep__BackupGap *gap, struct err *e)
 {
-    enum { PREFIX_BYTES = 28 }; /* which err_relay() adds in the client */
+    enum { PREFIX_BYTES = 28 }; /* which a client of up to 0.6.0 takes from the message */
     const char *text =
         arena_printf(p->arena, "cannot restore %.64s: %s", gap->item->name, gap->reason);
 

@@ -150,7 +150,7 @@ static int ask_for_consent(const struct control_env *env, const Skep__Volume *v,
                      "lose them for good, in all volumes of the mirror",
                      chosen->hostname, loss, other->hostname, volume_name(v), chosen->hostname);
 
-    if (strlen(text) < sizeof(e->message))
+    if (strlen(text) < ERR_MESSAGE_BYTES_MAX)
         return err_set(e, ERR_PRECONDITION, "%s", text);
     /* Long names must not cut the way back, the command or the warning. */
     return err_set(e, ERR_PRECONDITION,

@@ -40,6 +40,15 @@ TEST(cuts_long_messages)
     ck_assert_uint_eq(strlen(e.message), ERR_MESSAGE_BYTES_MAX - 1);
 }
 
+TEST(the_longest_message_of_a_daemon_is_relayed_whole)
+{
+    struct err sent = { 0 }, e = { 0 };
+
+    (void)err_set(&sent, ERR_IO, "%*s", ERR_MESSAGE_BYTES_MAX - 1, "end");
+    (void)err_relay(&e, ERR_IO, REASON(NONE), sent.message);
+    ck_assert_str_eq(err_bare_message(&e, -ERR_IO), sent.message);
+}
+
 TEST(wrapping_nothing_names_the_code)
 {
     struct err e = { 0 };

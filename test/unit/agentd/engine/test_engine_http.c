@@ -23,7 +23,7 @@ struct result {
     unsigned calls;
     int rc;
     unsigned status;
-    char body[4096], message[ERR_MESSAGE_BYTES_MAX];
+    char body[4096], message[ERR_RELAYED_BYTES_MAX];
     size_t streamed;
     int data_rc; /* what on_data returns */
 };

@@ -23,7 +23,7 @@ static struct tls_context *server_tls;
 static struct rpc_call *held[HELD_MAX];
 static unsigned held_count;
 static unsigned request_count;
-static char refused[ERR_MESSAGE_BYTES_MAX]; /* why, as the server sees it */
+static char refused[ERR_RELAYED_BYTES_MAX]; /* why, as the server sees it */
 static char url[128], ipc_url[64];
 static struct err e;
 
@@ -102,7 +102,7 @@ static void teardown(void)
 
 struct result {
     int rc, count;
-    char message[ERR_MESSAGE_BYTES_MAX];
+    char message[ERR_RELAYED_BYTES_MAX];
     char leader[64];
     size_t body_size;
     struct rpc_client *free_client;

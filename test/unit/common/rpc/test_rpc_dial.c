@@ -102,7 +102,7 @@ static struct rpc_server *listen_at(const char *ip, unsigned port, struct tls_co
 
 struct result {
     int rc, count;
-    char message[ERR_MESSAGE_BYTES_MAX];
+    char message[ERR_RELAYED_BYTES_MAX];
 };
 
 static void on_done(void *ctx, int rc, const Skep__Response *response, const struct err *why)

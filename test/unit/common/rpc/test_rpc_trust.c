@@ -110,7 +110,7 @@ static void teardown(void)
 
 struct result {
     int rc, count;
-    char message[ERR_MESSAGE_BYTES_MAX];
+    char message[ERR_RELAYED_BYTES_MAX];
 };
 
 static void on_done(void *ctx, int rc, const Skep__Response *response, const struct err *why)
