@@ -45,7 +45,7 @@ void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const 
 {
     const char *role = copy->role == ROLE(STANDBY) ? "standby" : "former";
     const char *event =
-        copy->role == ROLE(SUPERSEDED) ? "went out of use at the latest" : "was taken";
+        copy->role == ROLE(SUPERSEDED) ? "was set aside, found or cut off" : "was taken";
 
     tell(c, arena_printf(c->arena, "The %s copy on %s %s", role, copy->host->hostname, event),
          copy->taken_at, loss);

@@ -55,7 +55,7 @@ static struct rig_grant grant;
 static uint16_t port;
 static int port_fd, start_fd;
 static Skep__VolumeStepStatus status; /* of the last step that ended */
-static char error[ERR_MESSAGE_BYTES_MAX];
+static char error[ERR_RELAYED_BYTES_MAX];
 static struct err e;
 
 PRINTF(1, 2) static inline void sh(const char *format, ...)

@@ -197,6 +197,14 @@ static bool is_migration(const struct store *s, const ProtobufCMessage *object)
     return service != NULL && way_back_is_awaited(s, service->spec);
 }
 
+/* The timeline keeps a problem's words, in which an age would become wrong. */
+static const char *time_of(const struct scan *s, int64_t at_ns)
+{
+    char text[TEXT_TIME_MAX];
+
+    return arena_strdup(s->arena, text_format_time(text, at_ns - at_ns % TEXT_NS_PER_S));
+}
+
 /* Returns what Skep has just done to a stack's data, or NULL. The failures outlast that. */
 static const char *last_interruption(const struct scan *s, const char *stack)
 {
@@ -206,7 +214,7 @@ static const char *last_interruption(const struct scan *s, const char *stack)
         return NULL;
     EACH_OBJECT (Skep__Volume, v, s->store, SKEP__KIND__KIND_VOLUME) {
         if (volume_moving(v) != NULL && v->operation->holds_tasks && strcmp(v->stack, stack) == 0)
-            return arena_printf(s->arena, "volume %s is being moved", object_name(&v->base));
+            return arena_printf(s->arena, "a move or failover of volume %s", object_name(&v->base));
     }
     const struct timeline_entries all = timeline_all(s->facts->timeline, s->store, s->arena);
 
@@ -220,8 +228,8 @@ static const char *last_interruption(const struct scan *s, const char *stack)
     }
     if (last == NULL || s->now_ns - last->started_at > WATCH_QUIET_MS * TEXT_NS_PER_MS)
         return NULL;
-    return arena_printf(s->arena, "%s %s %s %s", last->kind, last->name, last->summary,
-                        scan_when(s, last->started_at));
+    return arena_printf(s->arena, "%s %s %s at %s", last->kind, last->name, last->summary,
+                        time_of(s, last->started_at));
 }
 
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
@@ -241,7 +249,7 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
     const char *interruption = last_interruption(s, compose_label(service->spec, STACK_LABEL));
 
     if (interruption != NULL)
-        scan_explain(s, p, "The %s, which interrupts its services", interruption);
+        scan_explain(s, p, "Possible cause: %s", interruption);
     else
         scan_explain(s, p, "The cause is not known");
     for (size_t i = 0; i < MIN(c.count, (size_t)LOGGED_MAX); i++)
@@ -274,14 +282,14 @@ void find_in_requests(struct scan *s, const void *object)
 
     /* The problem itself begins only when the failures have lasted, and no fault hides them. */
     if (!alone && first_ms <= facts.now_ms)
-        scan_explain(s, p, "The failures began %s",
-                     scan_when(s, s->now_ns - (int64_t)(facts.now_ms - first_ms) * TEXT_NS_PER_MS));
+        scan_explain(s, p, "The failures began at %s",
+                     time_of(s, s->now_ns - (int64_t)(facts.now_ms - first_ms) * TEXT_NS_PER_MS));
     if (r->passed_on)
         scan_detail(s, p, "%s", r->causes[0]);
     if (alone)
         scan_refer(s, p, "ctl network check");
     else if (w->served_in_a_row >= WATCH_RUN * (1 + w->spell.served_per_failure))
-        scan_explain(s, p, "The latest %" PRIu64 " have succeeded", w->served_in_a_row);
+        scan_explain(s, p, "The latest %" PRIu64 " requests have succeeded", w->served_in_a_row);
     else
         tell_of_tasks(s, p, object, r);
     scan_refer(s, p, "ctl why %s", s->name);

@@ -35,7 +35,10 @@ static const struct {
 } cases[] = {
     { { .n1 = DOWN, .volume = TWO_COPIES }, "", "standby copy on n2 was taken" AGO, "n3" },
     { { .n1 = DOWN, .volume = TWO_COPIES }, "n3", "former copy on n3 was taken", "n2" },
-    { { .volume = COPY(0, "SUPERSEDED", "n2", NEWER) }, "n2", "or found," AGO, "backup" },
+    { { .volume = COPY(0, "SUPERSEDED", "n2", NEWER) },
+      "n2",
+      "set aside, found or cut off" AGO,
+      "backup" },
     { { .n1 = DOWN, .volume = TWO_COPIES " backed_up_at=1767366126s" },
       "",
       "backup may have later",

@@ -796,7 +796,7 @@ static const struct {
     const char *stack, *text;
     int64_t age_s;
 } moves[] = {
-    { "shop", "The volume data moved 10 seconds ago", 10 },
+    { "shop", "Possible cause: volume data moved at ", 10 },
     { "shop", "not known", 100 },
     { "blog", "not known", 10 },
 };

@@ -163,7 +163,11 @@ TEST_LOOP(an_outage_after_a_release_gets_no_rollback, 0, 2)
     const Skep__Problem *p =
         advises("web", "requests-failing", "ctl service logs --since 30s --tail 10 web");
 
-    contains(p->explanation, "began 19 seconds ago. The cause is not known.");
+    const int64_t first_ns = w->wall_ns - 19 * TEXT_NS_PER_S;
+    char first[TEXT_TIME_MAX];
+
+    contains(p->explanation, text_format_time(first, first_ns - first_ns % TEXT_NS_PER_S));
+    contains(p->explanation, "The cause is not known.");
     ck_assert_ptr_null(strstr(p->explanation, "revision"));
 }
 
