@@ -648,7 +648,7 @@ json_t *why_judge(struct arena *a, const struct why_facts *f)
         add_surroundings(&w, &slots);
     for (size_t i = 0; w.caveat == NULL && i < f->nodes.count; i++)
         note_host(&w, f->nodes.items[i]->node);
-    if (w.status != WHY_STOPPED)
+    if (w.status != WHY_STOPPED && f->service->spec->mirror != NULL)
         add_mirror(&w);
     if (f->problems_error != NULL)
         why_append(&w, w.unchecked, "the cluster's problems: %s", f->problems_error);

@@ -1,7 +1,7 @@
 #!/bin/bash
 # `service why` and `task why` get their facts from the real scheduler and agents, and do not wait for a frozen agent.
 # lab: -m 1 -w 1
-# seconds: 30
+# seconds: 60
 . "$(dirname "$0")/lib/test.sh"
 
 make_service() { ctl service create -d --no-resolve-image --stop-grace-period 0s --name "$@" >/dev/null; }
@@ -63,4 +63,12 @@ says "a frozen agent is reported" "w1: |no contact|not placed" cat "$SKEP_LAB_DI
 rm "$SKEP_LAB_DIR/why.out"
 
 eventually 60 "the node is back" all_ready 2
+
+# The lease keeps the lost task from being replaced.
+make_service lone --constraint node.hostname==w1 --stop-after-disconnect 10m --mount type=volume,src=lone,dst=/data busybox sleep 1000
+eventually 60 "a service with data works" answers service lone 0 "^lone works"
+check "its host loses power" lab kill w1
+eventually 60 "the lost task has the ways back to its data" answers service lone 2 "without a working node" "ctl volume release lone@w1"
+check "the host boots" lab start w1
+eventually 60 "the node is back again" all_ready 2
 finish
