@@ -21,7 +21,7 @@ struct record {
     struct slots_before before;
     const Skep__Service *written; /* as the changes left it, before any automatic rollback */
     bool is_new, included, changed;
-    bool busy;    /* its tasks would change anyway: by an update, job, rebalancing or dependency */
+    bool busy;    /* its tasks would change anyway: by an update, job, move or dependency */
     bool touched; /* one of its tasks has changed */
     bool woken;   /* the plan changes a service that it waits for */
     bool stops_first;
@@ -81,9 +81,13 @@ static struct record *remember(struct outcome *o, const Skep__Service *service)
         r->before.tasks[r->before.task_count++] = object_ref(t);
     r->busy = service_is_updating(service) || service_is_job(service->spec) ||
               rebalance_is_running(service);
-    for (size_t i = 0; i < r->before.task_count; i++)
-        r->busy |= r->before.tasks[i]->awaits_dependencies &&
-                   r->before.tasks[i]->desired_state == SKEP__TASK_STATE__TASK_READY;
+    for (size_t i = 0; i < r->before.task_count; i++) {
+        const Skep__Task *t = r->before.tasks[i];
+
+        r->busy |=
+            (t->awaits_dependencies && t->desired_state == SKEP__TASK_STATE__TASK_READY) ||
+            (t->move != NULL && task_is_wanted(t) && task_is_assigned(t) && !task_started(t));
+    }
     map_add(&o->records, hash_str(service->id, 0), r);
     return r;
 }

@@ -734,6 +734,11 @@ TEST(a_task_on_a_lost_host_does_not_keep_its_slot_beside_another_outdated_versio
     ck_assert_str_eq(mix_run(UINT64_C(10028968126194384), NULL).broken, "");
 }
 
+TEST(a_plan_leaves_out_the_move_of_another_service_that_is_under_way)
+{
+    ck_assert_str_eq(mix_run(UINT64_C(10011987511896890), NULL).broken, "");
+}
+
 TEST(a_seed_takes_the_same_course_again)
 {
     ck_assert_uint_eq(mix_run(2, NULL).store_hash, mix_run(2, NULL).store_hash);
