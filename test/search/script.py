@@ -12,7 +12,7 @@ WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
 ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
-    r'greedy-build|return-with-data|edit(-stored)?|up|scale [23]|'
+    r'greedy-build|return-with-data( late)?|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
     r'patch|pause|rollback|prune|drill|fill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
@@ -127,7 +127,7 @@ class Drawing:
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'), (2, 'greedy-build'),
                 (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'drill'), (3, 'fetch'),
                 (2, 'fill'), (2, 'patch'),
-                (4 * ('migrations' in self.app), 'return-with-data'),
+                (4 * ('migrations' in self.app), self.one_of('return-with-data', '', 'late')),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 
     def step(self):

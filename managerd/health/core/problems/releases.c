@@ -148,7 +148,7 @@ static bool former_version_fails(const struct scan *s, const Skep__Service *serv
 }
 
 /* It gives up writes, so it is never the problem's own command. */
-void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+bool name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service,
                            bool fails_requests)
 {
     CLEANUP_ARENA struct arena a = { 0 };
@@ -156,14 +156,14 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
 
     if (stack == NULL || s->offer_cost >= OFFER_COST_MAX || service->update_status == NULL ||
         !former_version_fails(s, service, fails_requests))
-        return;
+        return false;
     const Skep__History *h = revisions_assemble(s->store, stack, &a);
     const uint64_t served = find_served(s->store, h);
     const Skep__HistoryEntry *next = revisions_backup_of(h, served);
     char time[TEXT_TIME_MAX];
 
     if (h == NULL || next == NULL)
-        return;
+        return false;
     const Skep__BackupRun *run =
         (const Skep__BackupRun *)store_get(s->store, SKEP__KIND__KIND_BACKUP_RUN, next->backup_id);
 
@@ -183,6 +183,7 @@ void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
                      h->entries[i]->backup_id);
         break;
     }
+    return true;
 }
 
 /* A stack goes back as a whole, unless that would also undo other releases. */

@@ -232,6 +232,15 @@ static const char *last_interruption(const struct scan *s, const char *stack)
                         time_of(s, last->started_at));
 }
 
+static bool name_interruption(struct scan *s, Skep__Problem *p, const Skep__Service *service)
+{
+    const char *text = last_interruption(s, compose_label(service->spec, STACK_LABEL));
+
+    if (text != NULL)
+        scan_explain(s, p, "Possible cause: %s", text);
+    return text != NULL;
+}
+
 static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service *service,
                           const Skep__RouteTraffic *r)
 {
@@ -241,17 +250,15 @@ static void tell_of_tasks(struct scan *s, Skep__Problem *p, const Skep__Service 
 
     if (clue.object != NULL)
         follow_clue(s, p, clue);
+    if (clue.object == NULL && r->passed_on && !name_interruption(s, p, service))
+        scan_explain(s, p, "The cause is not known");
     /* Any other fault explains the failures better than the data does. */
-    if (r->passed_on && (clue.object == NULL || is_migration(s->store, clue.object)))
-        name_return_with_data(s, p, service, true);
+    bool may_name = r->passed_on && (clue.object == NULL || is_migration(s->store, clue.object));
+
+    for (size_t i = 0; may_name && i < c.count; i++) /* a release may change only those behind */
+        may_name = !name_return_with_data(s, p, c.services[i], true);
     if (clue.object != NULL || !r->passed_on)
         return;
-    const char *interruption = last_interruption(s, compose_label(service->spec, STACK_LABEL));
-
-    if (interruption != NULL)
-        scan_explain(s, p, "Possible cause: %s", interruption);
-    else
-        scan_explain(s, p, "The cause is not known");
     for (size_t i = 0; i < MIN(c.count, (size_t)LOGGED_MAX); i++)
         names = arena_printf(s->arena, "%s %s", names, object_name(&c.services[i]->base));
     scan_refer(s, p, "ctl service logs --since 30s --tail 10%s", names);
@@ -282,16 +289,18 @@ void find_in_requests(struct scan *s, const void *object)
 
     /* The problem itself begins only when the failures have lasted, and no fault hides them. */
     if (!alone && first_ms <= facts.now_ms)
-        scan_explain(s, p, "The failures began at %s",
+        scan_explain(s, p, "These failures began at about %s",
                      time_of(s, s->now_ns - (int64_t)(facts.now_ms - first_ms) * TEXT_NS_PER_MS));
     if (r->passed_on)
         scan_detail(s, p, "%s", r->causes[0]);
-    if (alone)
+    if (alone) {
         scan_refer(s, p, "ctl network check");
-    else if (w->served_in_a_row >= WATCH_RUN * (1 + w->spell.served_per_failure))
+    } else if (w->served_in_a_row >= WATCH_RUN * (1 + w->spell.served_per_failure)) {
+        (void)name_interruption(s, p, object);
         scan_explain(s, p, "The latest %" PRIu64 " requests have succeeded", w->served_in_a_row);
-    else
+    } else {
         tell_of_tasks(s, p, object, r);
+    }
     scan_refer(s, p, "ctl why %s", s->name);
     if (alone || few)
         p->severity = SKEP__PROBLEM__SEVERITY__WARNING;

@@ -120,8 +120,8 @@ void past_conclude(struct scan *s);
 /* Offers the return from the subject's paused update, if that helps. */
 void offer_rollback(struct scan *s, Skep__Problem *p, const Skep__Service *service);
 /* Adds the rollback with data to the explanation, if a failed release has made a backup, and the
- * service's former version fails too. */
-void name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service,
+ * service's former version fails too. Returns whether it has. */
+bool name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service,
                            bool fails_requests);
 /* Offers to drain the node, or to make it active. */
 bool offer_availability(struct scan *s, Skep__Problem *p, const Skep__Node *node,

@@ -355,6 +355,19 @@ TEST_LOOP(a_version_that_was_taken_back_to_keeps_its_writes, 0, 2)
     returns_with_data_to(served, false);
 }
 
+TEST(a_front_that_has_not_changed_names_the_return_of_the_service_behind_it)
+{
+    protect(false);
+    deploy("web", "web:1", WEB " depends_on[0].service=worker");
+    const uint64_t first = last_revision();
+
+    send_after(1, "worker", "crash-1:2", "update.failure_action=FAILURE_ROLLBACK");
+    visit_without_data_advice(60);
+    has_image("worker", "worker:1");
+    fail_requests();
+    returns_with_data_to(first, false);
+}
+
 TEST(a_failed_migration_gives_up_no_writes_until_the_former_version_fails)
 {
     send("migrate", "exit-1:1", ONCE);
