@@ -792,32 +792,6 @@ TEST_LOOP(failing_requests_name_what_is_behind_the_route, 0, ARRAY_LEN(behind))
         ck_assert(p.list->suspects[1]->likely == (behind[_i].health != NULL));
 }
 
-static const struct {
-    const char *stack, *text;
-    int64_t age_s;
-} moves[] = {
-    { "shop", "Possible cause: volume data moved at ", 10 },
-    { "shop", "not known", 100 },
-    { "blog", "not known", 10 },
-};
-
-TEST_LOOP(failing_requests_name_a_move_that_has_just_happened, 0, ARRAY_LEN(moves))
-{
-    Skep__TimelineEntry *e =
-        with(MESSAGE_NEW(&f.arena, timeline_entry),
-             "type=MOVE what.code=volume-moved what.kind=volume what.name=data what.summary=moved");
-
-    build(&(struct row){ .service = ROUTE "spec.annotations.labels[0].key=com.docker.stack."
-                                          "namespace spec.annotations.labels[0].value=shop",
-                         .requests_fail = true });
-    e->stack = (char *)moves[_i].stack;
-    e->what->started_at = e->what->ended_at = NOW_NS - moves[_i].age_s * TEXT_NS_PER_S;
-    timeline_put(facts.timeline, f.s, e);
-    check_at(NOW_NS);
-    ck_assert_msg(strstr(p.list->open[0]->explanation, moves[_i].text) != NULL, "%s",
-                  p.list->open[0]->explanation);
-}
-
 TEST(a_paused_update_does_not_hide_failing_requests)
 {
     build(&(struct row){ .service = ROUTE "update_status.state=PAUSED", .requests_fail = true });

@@ -4,6 +4,7 @@
 #include "common/message.h"
 #include "managerd/access/core/reads.h"
 #include "managerd/health/core/problems/problems.h"
+#include "managerd/health/core/timeline/timeline.h"
 #include "test/lib/control_methods.h"
 
 #define UPLOADS                                                                                    \
@@ -13,6 +14,8 @@
 
 FIXTURE(open_shop, close_shop);
 
+static struct timeline *timeline; /* most tests have none */
+
 static const Skep__ProblemListResponse *open_problems(void)
 {
     const Skep__ClusterHealthResponse health = SKEP__CLUSTER_HEALTH_RESPONSE__INIT;
@@ -20,6 +23,7 @@ static const Skep__ProblemListResponse *open_problems(void)
                                          .now_ns = w->wall_ns,
                                          .now_ms = w->now_ms,
                                          .health = &health,
+                                         .timeline = timeline,
                                          .traffic = &traffic };
     struct problems all = { 0 };
 
@@ -183,6 +187,32 @@ TEST(an_outage_that_is_ending_says_so)
 
     contains(p->explanation, "have succeeded.");
     ck_assert_ptr_null(strstr(p->explanation, "not known"));
+}
+
+static const struct {
+    const char *stack, *text;
+    int64_t age_s;
+} moves[] = {
+    { "shop", "Possible cause: volume data moved at ", 10 },
+    { "shop", "not known", 100 },
+    { "blog", "not known", 10 },
+};
+
+TEST_LOOP(failing_requests_name_a_move_that_has_just_happened, 0, ARRAY_LEN(moves))
+{
+    Skep__TimelineEntry *e = MESSAGE_NEW(&arena, timeline_entry);
+
+    noise_percent = 100;
+    visit(20);
+    spec_set_all(&e->base, &arena,
+                 "type=MOVE what.code=moved what.kind=volume what.name=data what.summary=moved");
+    e->stack = (char *)moves[_i].stack;
+    e->what->started_at = e->what->ended_at = w->wall_ns - moves[_i].age_s * TEXT_NS_PER_S;
+    timeline_put(timeline = timeline_new(), w->store, e);
+    const Skep__Problem *p = problem("web", "requests-failing");
+
+    timeline_free(TAKE_PTR(timeline));
+    contains(p->explanation, moves[_i].text);
 }
 
 #define FRONT WEB " depends_on[0].service=db depends_on[1].service=worker"
