@@ -21,7 +21,7 @@ struct record {
     struct slots_before before;
     const Skep__Service *written; /* as the changes left it, before any automatic rollback */
     bool is_new, included, changed;
-    bool busy;    /* its tasks would change anyway: by an update, job, move or dependency */
+    bool busy;    /* its tasks would change anyway: by an update, job, rebalancing or dependency */
     bool touched; /* one of its tasks has changed */
     bool woken;   /* the plan changes a service that it waits for */
     bool stops_first;
@@ -81,13 +81,9 @@ static struct record *remember(struct outcome *o, const Skep__Service *service)
         r->before.tasks[r->before.task_count++] = object_ref(t);
     r->busy = service_is_updating(service) || service_is_job(service->spec) ||
               rebalance_is_running(service);
-    for (size_t i = 0; i < r->before.task_count; i++) {
-        const Skep__Task *t = r->before.tasks[i];
-
-        r->busy |=
-            (t->awaits_dependencies && t->desired_state == SKEP__TASK_STATE__TASK_READY) ||
-            (t->move != NULL && task_is_wanted(t) && task_is_assigned(t) && !task_started(t));
-    }
+    for (size_t i = 0; i < r->before.task_count; i++)
+        r->busy |= r->before.tasks[i]->awaits_dependencies &&
+                   r->before.tasks[i]->desired_state == SKEP__TASK_STATE__TASK_READY;
     map_add(&o->records, hash_str(service->id, 0), r);
     return r;
 }
@@ -414,15 +410,22 @@ static void play_unchanged(struct outcome *o, const struct sandbox_setup *setup,
     sandbox_free(b);
 }
 
-/* Tells whether a rebalancing or a canary that was already under way replaces the task. Small
+/* Tells whether a move, rebalancing or canary that was already under way replaces the task. Small
  * differences in timing and placement decide which slots those take, so two plays disagree. */
 static bool is_arbitrary(const struct outcome *o, const Skep__PlanService *s,
                          const Skep__PlanTask *t)
 {
-    const Skep__Service *was = find(o, s->id)->before.service;
+    const struct slots_before *before = &find(o, s->id)->before;
+    const Skep__Service *was = before->service;
     const bool has_canaries = service_is_updating(was) && was->update_status->canary_pending;
     struct store_iter it;
 
+    for (const Skep__Task **next = before->tasks; next < before->tasks + before->task_count;
+         next++) {
+        if ((*next)->move != NULL && task_is_wanted(*next) && task_is_assigned(*next) &&
+            strcmp((*next)->move->from_task_id, t->old_task_id) == 0)
+            return true;
+    }
     for (const Skep__Task *next = store_slot_tasks(o->store, s->id, t->slot, &it);
          next != NULL && next->slot == t->slot; next = store_iter_next(&it)) {
         if (!task_is_wanted(next))
