@@ -235,10 +235,12 @@ static int answer(struct context *c, const struct question *q, json_t **ret, str
         return err_set(e, ERR_NOT_FOUND, "task %s has been removed", task_id);
     const struct why_slots slots = why_slots_of(c->arena, &f);
 
-    /* The answer stands without them, but lacks the ways back to the data. */
-    if (f.volumes.count == 0 && slots.verdict.worst != NULL &&
-        slots.verdict.worst->state == REPLICA_LOST &&
-        volume_list(c, &f.volumes, &(struct err){ 0 }) < 0)
+    bool has_lost = false;
+
+    for (size_t i = 0; i < slots.count; i++)
+        has_lost |= slots.verdict.replicas[i].state == REPLICA_LOST;
+    /* The answer stands without the volumes, but lacks the ways back to their data. */
+    if (has_lost && f.volumes.count == 0 && volume_list(c, &f.volumes, &(struct err){ 0 }) < 0)
         f.volumes.count = 0;
     ask_scheduler(c, &f, &slots);
     ask_agents(c, &f);
