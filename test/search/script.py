@@ -163,7 +163,8 @@ def draw(seed, apps, faults, harmless=False, length=LENGTH):
 def for_latest_release(script):
     """Returns the script as a team's own scripts would have run it before this version."""
     traits = [trait for trait in script.traits if trait == 'protected']
-    steps = [step for step in script.steps if not {step.first, step.second} & NEW_ACTIONS]
+    steps = [step for step in script.steps
+             if not {(action or '').partition(' ')[0] for action in (step.first, step.second)} & NEW_ACTIONS]
     return replace(script, traits=(*traits, 'unshared', 'released'), steps=tuple(steps))
 
 
