@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/model/reason.h"
 #include "common/model/release.h"
 #include "common/model/revision_failure.h"
 #include "common/text_list.h"
@@ -12,6 +13,7 @@
 #include "managerd/model/release.h"
 #include "managerd/model/spec.h"
 #include "managerd/model/way_back.h"
+#include "managerd/store/each.h"
 #include "managerd/store/revisions.h"
 #include "proto/control.pb-c.h"
 
@@ -147,6 +149,22 @@ static bool former_version_fails(const struct scan *s, const Skep__Service *serv
                         (paused || s->now_ns - service->update_status->started_at < RECENT_NS)));
 }
 
+/* Tells whether a service of the stack may still run what a release since then has brought. */
+static bool runs_release(const struct store *s, const char *stack, int64_t since_ns)
+{
+    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
+        const Skep__UpdateStatus *u = service->update_status;
+        const char *own = revisions_stack_name(service->spec);
+
+        if (u != NULL && u->started_at >= since_ns && own != NULL && strcmp(own, stack) == 0 &&
+            (service_in_rollback(service) ? service_is_updating(service)
+                                          : !way_back_is_awaited(s, service->spec) &&
+                                                !reason_is_dependency(update_reason(u))))
+            return true;
+    }
+    return false;
+}
+
 /* It gives up writes, so it is never the problem's own command. */
 bool name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service *service,
                            bool fails_requests)
@@ -162,7 +180,9 @@ bool name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
     const Skep__HistoryEntry *next = revisions_backup_of(h, served);
     char time[TEXT_TIME_MAX];
 
-    if (h == NULL || next == NULL)
+    /* The failures of another service say something about this one only if all have gone back. */
+    if (h == NULL || next == NULL ||
+        (strcmp(service->id, s->id) != 0 && runs_release(s->store, stack, next->created_at)))
         return false;
     const Skep__BackupRun *run =
         (const Skep__BackupRun *)store_get(s->store, SKEP__KIND__KIND_BACKUP_RUN, next->backup_id);

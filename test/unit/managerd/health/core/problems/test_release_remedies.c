@@ -398,6 +398,17 @@ TEST(a_front_that_has_not_changed_names_the_return_of_the_service_behind_it)
     returns_with_data_to(first, false);
 }
 
+TEST(a_release_that_still_serves_gets_no_return_because_a_worker_went_back)
+{
+    protect(false);
+    deploy("web", "web:1", WEB " depends_on[0].service=worker");
+    send_after(1, "web", "bad:2", WEB " depends_on[0].service=worker");
+    send_after(1, "worker", "crash-1:2", "update.failure_action=FAILURE_ROLLBACK");
+    visit_without_data_advice(120);
+    has_image("worker", "worker:1");
+    ck_assert_ptr_nonnull(problem("web", "requests-failing"));
+}
+
 TEST(a_failed_migration_gives_up_no_writes_until_the_former_version_fails)
 {
     send("migrate", "exit-1:1", ONCE);
