@@ -172,7 +172,7 @@ class Steps:
             self.scene.promise = 'the manual says that the failures of the old tasks do not condemn a release'
 
     def do_return_with_data(self, late=''):
-        """Renames the column after a backup, and returns to the former version and its data, or `late` first without."""
+        """Renames the column after a backup, and returns to the former version and data; if `late`, in two steps."""
         former, column = self.deployed, self.main.files.column
         revision, number = self.laptop.ask('stack', 'history', self.name)[-1]['Revision'], next(self.numbers)
         self.main.add_migration(number, f'RENAME COLUMN {column} TO text{number}')
@@ -184,7 +184,7 @@ class Steps:
         if late and self.scene.is_alone and self.visitors.traffic == 'busy':
             self.ctl('stack', 'rollback', '--to', revision, self.name, seconds=180 * self.lab.patience)
             if not self.wait(90, lambda: self.are_served() or '--with-data' in self.laptop.run('status').text):
-                self.fail('advice', '"ctl status" does not name the rollback with data, though the former version fails')
+                self.fail('advice', '"ctl status" does not name the rollback with data for a version that fails')
         result = self.must('stack', 'rollback', '--to', revision, '--with-data', self.name, '--yes')
         if not (since := re.search(r'gives up all writes since (\S+)', result.text)):
             raise Stuck('the rollback with data names no time')
