@@ -52,9 +52,8 @@ static bool is_running(const struct release_look *l, const Skep__Service *servic
 
 /* The release may have replaced canaries or a failed update, which a rollback would spread to all
  * replicas. Returns the version before those, unless they may have written data, or else NULL. */
-static const Skep__ServiceSpec *version_instead(const struct release_look *l,
-                                                const Skep__Service *now,
-                                                const Skep__ServiceSpec *then)
+static const Skep__Revision *version_instead(const struct release_look *l, const Skep__Service *now,
+                                             const Skep__ServiceSpec *then)
 {
     const struct store *s = l->env->store;
     const Skep__Revision *r = release_completed_by(s, now, l->release->since_version);
@@ -63,7 +62,7 @@ static const Skep__ServiceSpec *version_instead(const struct release_look *l,
         revisions_same_unforced(now->spec, then) || !release_can_run(s, r->spec) ||
         way_back_data_path(then) != NULL || way_back_written_path(s, now, r->spec, 0) != NULL)
         return NULL;
-    return r->spec;
+    return r;
 }
 
 static const char *obstacle_of(const struct release_look *l, const struct release_member *m)
@@ -77,10 +76,10 @@ static const char *obstacle_of(const struct release_look *l, const struct releas
         return arena_printf(l->arena, "its new version may have written to its data in %s", path);
     if (m->former == NULL && may_be_migration(m->service->spec) && is_running(l, m->service))
         return "it may be a migration that has not ended";
-    const Skep__ServiceSpec *earlier =
+    const Skep__Revision *earlier =
         m->former != NULL ? version_instead(l, m->service, m->former) : NULL;
 
-    if (earlier != NULL && !service_same_ports(earlier, m->former))
+    if (earlier != NULL && !service_same_ports(earlier->spec, m->former))
         return "the update before this one had changed its ports, and had not completed";
     return NULL;
 }
@@ -162,19 +161,21 @@ static void keep_safeguards(const Skep__ServiceSpec *now, Skep__ServiceSpec *the
         then->rollback = now->rollback;
 }
 
-static void skip_unproven(const struct release_look *l, const Skep__Service *now,
-                          Skep__ServiceSpec *then)
+/* Returns the version of the store as of which `then` names its secrets and configs. */
+static uint64_t skip_unproven(const struct release_look *l, const Skep__Service *now,
+                              Skep__ServiceSpec *then)
 {
-    const Skep__ServiceSpec *earlier = version_instead(l, now, then);
+    const Skep__Revision *earlier = version_instead(l, now, then);
 
     if (earlier == NULL)
-        return;
-    then->task = (Skep__TaskSpec *)message_clone_arena(l->arena, &earlier->task->base);
+        return l->release->since_version;
+    then->task = (Skep__TaskSpec *)message_clone_arena(l->arena, &earlier->spec->task->base);
     release_note(
         l,
         arena_printf(l->arena,
                      "%s returns to an earlier version, because its last update had not completed.",
                      then->annotations->name));
+    return earlier->spec_version;
 }
 
 bool release_follow_undone(const struct store *s, uint64_t since, Skep__ServiceSpec *spec)
@@ -206,9 +207,8 @@ static bool returns(void *ctx, const Skep__Service *now, Skep__ServiceSpec *then
             return false;
     }
     if (now != NULL && then != NULL) {
-        skip_unproven(l, now, then);
+        (void)release_follow_undone(l->env->store, skip_unproven(l, now, then), then);
         keep_safeguards(now->spec, then);
-        (void)release_follow_undone(l->env->store, l->release->since_version, then);
     }
     if (then != NULL && then->https != NULL)
         keep_guards(l, now, then);
