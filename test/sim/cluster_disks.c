@@ -369,6 +369,12 @@ void disks_remove_images(struct disks *d, const char *node_id)
     memset(h->images, 0, sizeof(h->images));
 }
 
+void disks_list_now(struct disks *d)
+{
+    for (struct disk_host *h = d->hosts; h < d->hosts + DISKS_HOSTS; h++)
+        h->inventory.due_ms = 0;
+}
+
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name)
 {
     disk_find_or_add(disks_host(d, node_id)->disk, name, "")->content.has_files = true;

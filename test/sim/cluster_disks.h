@@ -68,6 +68,8 @@ void disks_set_pulls(struct disks *d, const char *node_id, enum disks_pulls how)
 bool disks_has_image(const struct disks *d, const char *node_id, const char *image,
                      const char *registry_auth);
 void disks_remove_images(struct disks *d, const char *node_id);
+/* Brings the next periodic list of every host forward. */
+void disks_list_now(struct disks *d);
 /* Creates a volume that the managers do not know of. */
 void disks_add_foreign(struct disks *d, const char *node_id, const char *name);
 /* Deletes a volume behind the managers' back. */

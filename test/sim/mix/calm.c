@@ -1,10 +1,12 @@
 /* Checks U4: once the faults end and a good release is sent, everything converges without further
  * commands. That includes the rules O7, A3, B1, F6 and V5. A gentle seed has to converge without
  * that release, too. */
+#include "common/model/deleted_data.h"
 #include "common/model/reason.h"
 #include "managerd/model/mirrors.h"
 #include "managerd/model/rebalance.h"
 #include "managerd/model/spec.h"
+#include "managerd/volumes/core/control_volume.h"
 #include "test/sim/cluster_rules.h"
 #include "test/sim/mix/life.h"
 
@@ -215,6 +217,32 @@ static void resume_paused(struct life *l)
     }
 }
 
+/* A released volume whose data is gone keeps its copies, and with them their mirror, until the
+ * operator removes it (docs/reference/mirrors.md). */
+static void remove_lost_volumes(struct life *l)
+{
+    const struct store *s = l->world.store;
+    CLEANUP_ARENA struct arena a = { 0 };
+    char **ids = NULL;
+    size_t count = 0;
+
+    for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
+         o = store_next(s, o)) {
+        const Skep__Volume *v = (const Skep__Volume *)o;
+
+        if (v->n_claims == 0 && v->missing && !volume_is_deleted(v))
+            LIST_ADD(&a, count, ids, arena_printf(&a, "%s", v->id));
+    }
+    for (size_t i = 0; i < count; i++) {
+        Skep__VolumeRemoveRequest request = SKEP__VOLUME_REMOVE_REQUEST__INIT;
+
+        request.ref = ids[i];
+        life_tell(l, "remove the lost volume %s", request.ref);
+        /* Convergence checks the result. */
+        (void)world_change(&l->world, control_volume_remove, &request.base);
+    }
+}
+
 void mix_await_convergence(struct life *l)
 {
     struct err e;
@@ -232,6 +260,12 @@ void mix_await_convergence(struct life *l)
             life_break(l, "%s", e.message);
         if (l->releases.judge != NULL && !l->repaired && ms == CALM_MS / 2)
             resume_paused(l);
+        if (l->has_accident && ms == CALM_MS / 2)
+            remove_lost_volumes(l);
+        /* An agent lists its disk every five minutes, and the operator's last command may be more
+         * recent than that. */
+        if (l->has_accident && ms == CALM_MS - ADVICE_MS)
+            disks_list_now(l->disks);
         /* An accident is not over until the operator has done what the messages say. */
         if (l->has_accident && ms % ADVICE_MS == 0)
             mix_follow_advice(l);

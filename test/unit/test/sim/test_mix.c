@@ -28,19 +28,28 @@ TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 12)
     ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 17)
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 19)
 {
     static const uint64_t seeds[] = {
-        1430,  3223,  30526, /* a snapshot brings back a volume that has left the mirror */
-        4435,         /* restored managers find the data on another mirror of the same host */
-        32487, 33203, /* they find an earlier state of a claimed volume */
-        1856,         /* a volume of the host hides the one that is to be marked */
-        4474,         /* a resumed host serves old data before its verdict */
-        4192,         /* the task that a drained one follows fails over */
-        31505, 33040, /* a comparison moves a mirror while a plan comes true */
-        36664,        /* a mirror loses its only disk before it has a volume */
-        32353,        /* a secret is destroyed after an update that has continued */
-        118,   186,   446,   846, /* a restore comes between an upload and the end of its backup */
+        1430,
+        3223,
+        30526, /* a snapshot brings back a volume that has left the mirror */
+        4435,  /* restored managers find the data on another mirror of the same host */
+        32487,
+        33203, /* they find an earlier state of a claimed volume */
+        1856,  /* a volume of the host hides the one that is to be marked */
+        4474,  /* a resumed host serves old data before its verdict */
+        4192,  /* the task that a drained one follows fails over */
+        31505,
+        33040, /* a comparison moves a mirror while a plan comes true */
+        36664, /* a mirror loses its only disk before it has a volume */
+        32353, /* a secret is destroyed after an update that has continued */
+        118,
+        186,
+        446,
+        846,               /* a restore comes between an upload and the end of its backup */
+        10023094220859005, /* a rollback skips an unproven version, and a rotation was undone */
+        10082166903158740, /* an unfinished copy of a lost volume keeps a mirror */
     };
 
     ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
@@ -111,14 +120,15 @@ TEST_LOOP(bad_releases_are_taken_back, 0, 3)
     ck_assert_str_eq(result.broken, "");
 }
 
-TEST_LOOP(seeds_with_unfit_hosts_that_have_failed_pass, 0, 5)
+TEST_LOOP(seeds_with_unfit_hosts_that_have_failed_pass, 0, 6)
 {
     static const uint64_t seeds[] = {
-        1629,  /* tasks follow a single replica that stays on a broken disk */
-        2635,  /* a successor waits for its dependency beyond the progress deadline */
-        2843,  /* a failover parts a task's volumes while one is to leave the mirror */
-        4264,  /* a failed image is sent again, and its rotation is undone */
-        31175, /* a worker is unready under a hanging engine */
+        1629,              /* tasks follow a single replica that stays on a broken disk */
+        2635,              /* a successor waits for its dependency beyond the progress deadline */
+        2843,              /* a failover parts a task's volumes while one is to leave the mirror */
+        4264,              /* a failed image is sent again, and its rotation is undone */
+        31175,             /* a worker is unready under a hanging engine */
+        10050461625105963, /* a failover leaves the clone of a standby copy without its record */
     };
 
     ck_assert_str_eq(mix_run_unfit(seeds[_i], NULL).broken, "");
