@@ -12,7 +12,7 @@ WHO = 'data|holder|leader|other|new'
 FIREWALLS = ('overlay_blocked', 'overlay_tcp_only', 'https_blocked', 'forward_dropped')
 ACTION = re.compile(
     r'release( [a-z-]+| start=\d+| check=(plain|deep))*|migrate (add|rename|failing)( start=\d+)?|'
-    r'greedy-build|return-with-data( late)?|edit(-stored)?|up|scale [23]|'
+    r'greedy-build|standby|return-with-data( late)?|edit(-stored)?|up|scale [23]|'
     r'rename (service|volume)( carelessly)?|older [1-9]( --build)?|staging|kill-client \d+|down( -v( up-first)?)?|'
     r'patch|pause|rollback|prune|drill|fill|backup|fetch|restore|move|rebalance|traffic (quiet|busy)|provider \d+|'
     rf'(drain|reboot|remove|lose) ({WHO})|join( ({"|".join(FIREWALLS)}))?|fault \w+ ({WHO})')
@@ -126,7 +126,7 @@ class Drawing:
                 (4, self.one_of('down', '', '-v', '-v up-first')), (2, 'prune'), (3, 'restore'), (2, 'move'),
                 (1, 'rebalance'), (1, self.on_host('lose')), (2, 'traffic quiet'), (2, 'greedy-build'),
                 (4 * ('stored' in self.app), 'edit-stored'), (3, 'pause'), (3, 'drill'), (3, 'fetch'),
-                (2, 'fill'), (2, 'patch'),
+                (2, 'fill'), (2, 'patch'), (2, 'standby'),
                 (4 * ('migrations' in self.app), self.one_of('return-with-data', '', 'late')),
                 (10, self.one_of('join', '', *FIREWALLS)) if self.has_spare else (5, self.on_host('remove'))]
 

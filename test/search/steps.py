@@ -470,6 +470,24 @@ class Steps:
         if self.scene.is_alone and 'released' not in self.script.traits:
             self.fail('status', judge.disowns_outage(self.open_problems()))
 
+    def do_standby(self) -> None:
+        """The team gives the running database a standby copy, and takes the key out again."""
+        def has_copy() -> bool:
+            return any(row['Standby'].endswith(' ago') for row in self.laptop.ask('volume', 'ls')
+                       if row['Name'] == f'{self.name}_{volume}')
+
+        volume, file = self.main.files.volume, self.main.folder / 'compose.override.yaml'
+        if self.lab.has_mirror or self.deployed != self.main.files or self.deploy(self.main).status != 0:
+            return
+        before = self.running_tasks()
+        file.write_text(json.dumps({'services': {self.deployed.database: {'x-skep': {'volume_standby': '1m'}}}}))
+        self.deploy(self.main)
+        self.fail('promises', not self.wait(90, has_copy) and f'{volume} gets no standby copy')
+        file.unlink()
+        self.deploy(self.main, '--yes')
+        if ended := sorted(before[task] for task in before.keys() - self.running_tasks()):
+            self.fail('no harm', f'a change of volume_standby has ended {ended}')
+
     def do_fill(self) -> None:
         """The disk with the database's volume gets bursts, and then fills steadily. An hour takes a second."""
         def disk(*words: str) -> str:
