@@ -355,6 +355,7 @@ json_t *ui_volume_row(const struct data_facts *d)
     for (size_t i = 0; i < names.count; i++)
         add_text(services, names.items[i]);
     set_text(row, "state", data_state_str(data_state_of(d)));
+    set_bool(row, "mounted", d->mounted);
     set_bool(row, "standbyReachable", data_has_standby(d));
     set_text(row, "holder", v->holder->node_id);
     set_text(row, "holderName", host_name(v->holder));

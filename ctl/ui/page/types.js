@@ -135,6 +135,7 @@
  * @property {string[]} services The names of the services that claim it.
  * @property {number} size In bytes; 0 when it was not measured.
  * @property {number} backedUpAt
+ * @property {boolean} mounted The present version of one of its services mounts it.
  * @property {boolean} missing Its node no longer has it.
  * @property {string} standby The name of the host with the standby copy, or "".
  * @property {string} standbyId The ID of that copy.

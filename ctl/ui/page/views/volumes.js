@@ -42,7 +42,7 @@ function rowView({ volume, users, tone, status, problems }) {
       cell('Holder', hostLink(volume.holder, volume.holderName), volume.move && ` → ${volume.moveTo}`),
       // An empty volume is recorded as one byte.
       cell('Size', volume.size > 0 ? bytes(volume.size > 1 ? volume.size : 0) : muted('Not measured')),
-      cell('Used by', serviceLinks(users)),
+      cell('Used by', serviceLinks(users), users.length > 0 && !volume.mounted && muted(' (an earlier version)')),
       cell('Standby', volume.mirror
         ? badge(volume.mirror.safe ? 'ok' : 'warn', `Mirror: ${volume.mirror.state}`)
         : !volume.standby ? muted('None') : volume.standbyReachable ? volume.standby : badge('warn', `${volume.standby}: out of reach`),
