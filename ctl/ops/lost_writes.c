@@ -172,8 +172,13 @@ bool lost_writes_of_node(struct context *c, const char *ref, bool force)
         return false;
     struct what_if w = { .loss = { &node->id, 1, NULL } };
 
-    if (what_if_read(c, &w, &e) < 0)
-        return false;
+    if (what_if_read(c, &w, &e) < 0) {
+        tell(c,
+             arena_printf(c->arena, "It is not known what data %s has: %s", node_name(node),
+                          e.message),
+             0, gone);
+        return true;
+    }
     for (size_t i = 0; i < w.view.services.count; i++) {
         const Skep__Service *s = w.view.services.items[i]->service;
         const char *paths = "";

@@ -13,7 +13,7 @@ struct failover_wish { /* as VolumeFailoverRequest */
 /* `loss` is a sentence without its full stop. */
 void lost_writes_of_volume(struct context *c, const Skep__Volume *v, const char *loss);
 void lost_writes_of_copy(struct context *c, const Skep__VolumeCopy *copy, const char *loss);
-/* Returns whether it has named any. */
+/* Returns whether it has named any, or could not find out. */
 bool lost_writes_of_node(struct context *c, const char *ref, bool force);
 
 /* `from` names the copy; with "" the leader takes the best one. *ret is a VolumeMoveResponse, and

@@ -97,6 +97,10 @@ static void fake_list(struct fake *k, const Skep__ObjectListRequest *r, struct c
     Skep__Object *one[1];
 
     k->reads++;
+    if (r->kind == k->unlisted) {
+        refuse(f, ERR_INTERNAL, "the list has failed");
+        return;
+    }
     for (size_t i = 0; i < k->object_count; i++) {
         if (kind_of(k->objects[i]) != r->kind)
             continue;

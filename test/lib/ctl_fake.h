@@ -32,6 +32,7 @@ struct fake {
     const Skep__InfoResponse *info; /* the answer to INFO; NULL: one about two managers */
     bool no_watch;                  /* WATCH is refused */
     bool changed;                   /* the next WATCH has the client list the objects again */
+    Skep__Kind unlisted;            /* a list of this kind is refused */
     int conflicts;                  /* refuse that many updates with CONFLICT */
     int leaderless;                 /* refuse that many calls with NOT_LEADER */
     char *harm;                     /* plans list it, and all changes are refused as unconfirmed */

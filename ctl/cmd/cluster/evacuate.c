@@ -149,7 +149,8 @@ void evacuate_tell_backups(struct ctl *c, const struct roster_node *n,
                       n->name);
 }
 
-int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data)
+int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data,
+                       bool *ret_has_aside)
 {
     json_auto_t *report = NULL;
     struct what_if v;
@@ -172,6 +173,7 @@ int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has
     print_lines(c->out, &folders);
     print_lines(c->out, &copies);
     (void)warn_of(c, removal_lone_copies(&c->arena, &v));
+    *ret_has_aside = json_object_get(report, "SetAside") != NULL;
     *ret_has_data =
         folders.count + copies.count > 0 || json_array_size(json_object_get(report, "Images")) > 0;
     for (size_t i = 0; i < v.volumes.count; i++) {

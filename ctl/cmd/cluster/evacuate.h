@@ -14,8 +14,10 @@ int evacuate_verify(struct ctl *c, const struct roster_node *n);
 /* Warns if the backups are on the node's host. `host` may be NULL. */
 void evacuate_tell_backups(struct ctl *c, const struct roster_node *n,
                            const struct roster_host *host);
-/* Prints what is lost with a node that is down, and tells whether a service's data is among it. */
-int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data);
+/* Prints what is lost with a node that is down, and tells whether a service's data, or data that
+ * was set aside, is among it. */
+int evacuate_tell_loss(struct ctl *c, const struct roster_node *n, bool *ret_has_data,
+                       bool *ret_has_aside);
 /* Waits until the mirrors and standby copies that a removed node had are on other nodes. Warns of
  * those that find none. */
 int evacuate_await_copies(struct ctl *c, const struct roster_node *n);

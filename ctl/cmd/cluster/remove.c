@@ -211,9 +211,10 @@ static int confirm_loss(struct remover *m)
         m->host = former_host(m, ROSTER_IDLE);
     else if (m->host->answer == ROSTER_SILENT) /* it could not leave */
         m->host = NULL;
-    int status = evacuate_tell_loss(c, m->node, &m->leaves_data);
+    bool has_aside = false;
+    int status = evacuate_tell_loss(c, m->node, &m->leaves_data, &has_aside);
     /* An interrupted removal leaves such a node. */
-    bool has_left = !m->node->active && !m->leaves_data &&
+    bool has_left = !m->node->active && !m->leaves_data && !(has_aside && user_is_present(c)) &&
                     (former_host(m, ROSTER_IDLE) != NULL || former_host(m, ROSTER_EMPTY) != NULL);
 
     if (status != 0)

@@ -94,17 +94,21 @@ TEST(a_command_says_first_which_writes_it_gives_up)
 static const struct {
     const char *volume, *option, *answer;
     bool terminal, asks, removes;
+    Skep__Kind unlisted;
 } removals[] = {
     { COPY("SUPERSEDED"), NULL, "n\n", .terminal = true, .asks = true },
     { COPY("SUPERSEDED"), NULL, "y\n", .terminal = true, .asks = true, .removes = true },
     { COPY("SUPERSEDED"), "--force", "n\n", .terminal = true, .removes = true },
     { COPY("SUPERSEDED"), NULL, "n\n", .removes = true },
     { COPY("MOVED_AWAY"), NULL, "n\n", .terminal = true, .removes = true },
+    { COPY("MOVED_AWAY"), NULL, "n\n", .terminal = true, .asks = true,
+      .unlisted = SKEP__KIND__KIND_VOLUME },
+    { COPY("MOVED_AWAY"), NULL, "n\n", .removes = true, .unlisted = SKEP__KIND__KIND_VOLUME },
 };
 
 TEST_LOOP(a_person_is_asked_before_the_removal_of_a_node_gives_up_writes, 0, ARRAY_LEN(removals))
 {
-    struct fake k = { .terminal = removals[_i].terminal };
+    struct fake k = { .terminal = removals[_i].terminal, .unlisted = removals[_i].unlisted };
     const int keyboard = posix_openpt(O_RDWR | O_NOCTTY), former = dup(STDIN_FILENO);
 
     ck_assert(keyboard >= 0 && unlockpt(keyboard) == 0);

@@ -120,6 +120,8 @@ TEST(a_terminal_is_not_told_healthy_while_a_service_is_stopped)
                  "service.spec.annotations.labels[0].key=io.skep.drill "
                  "service.spec.annotations.labels[0].value=shop");
     expect(NULL, 0, "but 4 services are stopped: c, d, e and 1 more.\n");
+    manager.unlisted = SKEP__KIND__KIND_SERVICE;
+    expect(NULL, 0, "but it was not checked whether services are stopped.\n");
     manager.terminal = false;
     expect(NULL, 0, "healthy");
 }
