@@ -149,17 +149,35 @@ static bool former_version_fails(const struct scan *s, const Skep__Service *serv
                         (paused || s->now_ns - service->update_status->started_at < RECENT_NS)));
 }
 
-/* Tells whether a service of the stack may still run what a release since then has brought. */
-static bool runs_release(const struct store *s, const char *stack, int64_t since_ns)
+static bool has_version_of(const struct store *s, const Skep__HistoryEntry *e,
+                           const Skep__Service *service)
 {
-    EACH_OBJECT (Skep__Service, service, s, SKEP__KIND__KIND_SERVICE) {
-        const Skep__UpdateStatus *u = service->update_status;
-        const char *own = revisions_stack_name(service->spec);
+    for (size_t i = 0; i < e->n_members; i++) {
+        const Skep__Revision *r =
+            store_revision(s, e->members[i]->service_id, e->members[i]->spec_version);
 
-        if (u != NULL && u->started_at >= since_ns && own != NULL && strcmp(own, stack) == 0 &&
-            (service_in_rollback(service) ? service_is_updating(service)
-                                          : !way_back_is_awaited(s, service->spec) &&
-                                                !reason_is_dependency(update_reason(u))))
+        if (r != NULL && strcmp(r->service_id, service->id) == 0)
+            return way_back_same_version(r->spec, service->spec);
+    }
+    return false;
+}
+
+/* Tells whether a service of the stack may run another version than it had in that revision. A
+ * migration does not go back, and an update that waits for one has not begun. */
+static bool runs_release(const struct store *s, const Skep__History *h, uint64_t number)
+{
+    const Skep__HistoryEntry *now = h->entries[h->n_entries - 1], *then = now;
+
+    for (size_t i = 0; i < h->n_entries; i++)
+        then = h->entries[i]->number == number ? h->entries[i] : then;
+    for (size_t i = 0; i < now->n_members; i++) {
+        const Skep__Service *service = store_service(s, now->members[i]->service_id);
+
+        if (service == NULL || way_back_is_awaited(s, service->spec) ||
+            (!service_in_rollback(service) &&
+             reason_is_dependency(update_reason(service->update_status))))
+            continue;
+        if (service_is_updating(service) || !has_version_of(s, then, service))
             return true;
     }
     return false;
@@ -182,7 +200,7 @@ bool name_return_with_data(struct scan *s, Skep__Problem *p, const Skep__Service
 
     /* The failures of another service say something about this one only if all have gone back. */
     if (h == NULL || next == NULL ||
-        (strcmp(service->id, s->id) != 0 && runs_release(s->store, stack, next->created_at)))
+        (strcmp(service->id, s->id) != 0 && runs_release(s->store, h, served)))
         return false;
     const Skep__BackupRun *run =
         (const Skep__BackupRun *)store_get(s->store, SKEP__KIND__KIND_BACKUP_RUN, next->backup_id);

@@ -398,13 +398,16 @@ TEST(a_front_that_has_not_changed_names_the_return_of_the_service_behind_it)
     returns_with_data_to(first, false);
 }
 
-TEST(a_release_that_still_serves_gets_no_return_because_a_worker_went_back)
+TEST_LOOP(a_release_that_still_serves_gets_no_return_because_a_worker_went_back, 0, 2)
 {
     protect(false);
     deploy("web", "web:1", WEB " depends_on[0].service=worker");
     send_after(1, "web", "bad:2", WEB " depends_on[0].service=worker");
     send_after(1, "worker", "crash-1:2", "update.failure_action=FAILURE_ROLLBACK");
-    visit_without_data_advice(120);
+    visit_without_data_advice(60);
+    if (_i == 1) /* which ends its update's status */
+        send("web", "bad:2", WEB " depends_on[0].service=worker replicated.replicas=3");
+    visit_without_data_advice(60);
     has_image("worker", "worker:1");
     ck_assert_ptr_nonnull(problem("web", "requests-failing"));
 }
