@@ -5,6 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
+static size_t message_bytes = ERR_MESSAGE_BYTES_MAX;
+
+void err_allow_long_messages(void)
+{
+    message_bytes = ERR_RELAYED_BYTES_MAX;
+}
+
 PRINTF(3, 0) static void vset(struct err *e, int code, const char *format, va_list args)
 {
     if (e == NULL)
@@ -12,7 +19,7 @@ PRINTF(3, 0) static void vset(struct err *e, int code, const char *format, va_li
     e->code = code;
     e->reason = REASON(NONE);
     e->relayed = false;
-    (void)vsnprintf(e->message, ERR_MESSAGE_BYTES_MAX, format, args); /* cutting is documented */
+    (void)vsnprintf(e->message, message_bytes, format, args); /* cutting is documented */
 }
 
 int err_set(struct err *e, enum err_code code, const char *format, ...)
@@ -36,8 +43,7 @@ int err_errno(struct err *e, int errno_value, const char *format, ...)
     if (e != NULL) {
         size_t used = strlen(e->message);
 
-        (void)snprintf(e->message + used, ERR_MESSAGE_BYTES_MAX - used, ": %s",
-                       strerror(errno_value));
+        (void)snprintf(e->message + used, message_bytes - used, ": %s", strerror(errno_value));
     }
     return rc;
 }
@@ -56,8 +62,8 @@ int err_wrap(struct err *e, int rc, const char *format, ...)
     vset(e, rc < 0 ? -rc : rc, format, args);
     va_end(args);
     size_t used = strlen(e->message);
-    (void)snprintf(e->message + used, ERR_MESSAGE_BYTES_MAX - used, "%.*s",
-                   (int)(ERR_MESSAGE_BYTES_MAX - used - 1), tail);
+    (void)snprintf(e->message + used, message_bytes - used, "%.*s", (int)(message_bytes - used - 1),
+                   tail);
     return err_because(e, reason, rc);
 }
 

@@ -50,8 +50,8 @@ enum err_code {
 
 #define ERR_RELAYED "Error response from daemon: "
 enum { ERR_MESSAGE_BYTES_MAX = 240 };
-/* A daemon fits its advice into a message, so the introduction has room of its own. */
-enum { ERR_RELAYED_BYTES_MAX = ERR_MESSAGE_BYTES_MAX + sizeof(ERR_RELAYED) - 1 };
+/* A daemon fills a message with its advice, and a client puts its own words before that. */
+enum { ERR_RELAYED_BYTES_MAX = 2 * ERR_MESSAGE_BYTES_MAX };
 
 struct err {
     int code; /* ERR_*, positive; 0 when unset */
@@ -60,7 +60,10 @@ struct err {
     bool relayed;        /* the message is that of err_relay(), unchanged */
 };
 
-/* Set e and return -code. The message is cut at ERR_MESSAGE_BYTES_MAX - 1. */
+/* Lets all messages of this process fill a struct err. It is for a client, which sends and stores
+ * none, and must be called before any thread starts. */
+void err_allow_long_messages(void);
+/* Set e and return -code. The message is otherwise cut at ERR_MESSAGE_BYTES_MAX - 1. */
 int err_set(struct err *e, enum err_code code, const char *format, ...) PRINTF(3, 4);
 /* As err_set, with the code derived from errno_value and ": <strerror>" appended. */
 int err_errno(struct err *e, int errno_value, const char *format, ...) PRINTF(3, 4);

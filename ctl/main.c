@@ -46,6 +46,7 @@ static void reserve_closed_streams(void)
 int main(int argc, char **argv)
 {
     os_forbid_dumps(); /* ctl handles keys, tokens and secrets */
+    err_allow_long_messages();
     allow_open_files();
     reserve_closed_streams();
     if (askpass_is_called(argv[0]))

@@ -141,7 +141,8 @@ static void start(struct host *host, enum membership_start how)
             0 ||
         host->membership.phase == MEMBERSHIP_LOCKED)
         return;
-    (void)snprintf(host->join_error, sizeof(host->join_error), "%.239s", e.message);
+    (void)snprintf(host->join_error, sizeof(host->join_error), "%.*s", ERR_MESSAGE_BYTES_MAX - 1,
+                   e.message);
     log_error("host.activate", "error=\"%s\" next=\"tried again\"", e.message);
 }
 

@@ -178,7 +178,8 @@ void net_clear(struct net *n)
     n->peers = peers_new(n->host_ns, &e);
     if (egress_open(&n->egress, n->host_ns, &n->host_nl, &e) < 0 || n->ingress == NULL ||
         n->encrypt == NULL || n->peers == NULL)
-        (void)snprintf(n->host_error, sizeof(n->host_error), "%.239s", e.message);
+        (void)snprintf(n->host_error, sizeof(n->host_error), "%.*s", ERR_MESSAGE_BYTES_MAX - 1,
+                       e.message);
     log_info("net.cleared", "dir=%s", n->pin_dir);
 }
 

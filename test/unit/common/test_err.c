@@ -49,6 +49,17 @@ TEST(the_longest_message_of_a_daemon_is_relayed_whole)
     ck_assert_str_eq(err_bare_message(&e, -ERR_IO), sent.message);
 }
 
+TEST(a_client_can_put_its_own_words_before_the_longest_message)
+{
+    struct err sent = { 0 }, e = { 0 };
+
+    (void)err_set(&sent, ERR_IO, "%*s", ERR_MESSAGE_BYTES_MAX - 1, "end");
+    err_allow_long_messages();
+    (void)err_set(&e, ERR_IO, "service %063d does not start: %s", 0, sent.message);
+    (void)err_wrap(&e, -ERR_IO, "stack %063d", 0);
+    ck_assert_ptr_nonnull(strstr(e.message, sent.message));
+}
+
 TEST(wrapping_nothing_names_the_code)
 {
     struct err e = { 0 };
