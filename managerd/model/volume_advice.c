@@ -107,12 +107,17 @@ static void add_copy(struct ways *w, bool beside_mirror)
 {
     /* The scheduler asks about its drafts, which a plan would take for other volumes. */
     const Skep__Volume *v = store_volume(w->store, w->volume->id);
-    const Skep__VolumeCopy *c = v != NULL ? volume_best_copy(w->store, v) : NULL;
 
-    if (c == NULL || (strcmp(c->host->node_id, v->holder->node_id) == 0 &&
-                      node_is_down(store_node(w->store, c->host->node_id))))
+    if (v == NULL)
         return;
-    const bool superseded = c->role == ROLE(SUPERSEDED), named = superseded || beside_mirror;
+    const bool is_down = node_is_down(store_node(w->store, v->holder->node_id));
+    const Skep__VolumeCopy *c =
+        volume_best_copy_without(w->store, v, is_down ? v->holder->node_id : "");
+
+    if (c == NULL)
+        return;
+    const bool superseded = c->role == ROLE(SUPERSEDED),
+               named = superseded || beside_mirror || c != volume_best_copy(w->store, v);
     const char *command = arena_printf(w->arena, "ctl volume failover %s%s%.12s", w->ref,
                                        named ? " --from " : "", named ? c->id : "");
     /* The time of a superseded copy does not tell how old its data is. */

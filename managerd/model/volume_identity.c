@@ -250,13 +250,19 @@ static bool is_better(const Skep__Volume *v, const Skep__VolumeCopy *c,
 
 const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v)
 {
+    return volume_best_copy_without(s, v, "");
+}
+
+const Skep__VolumeCopy *volume_best_copy_without(const struct store *s, const Skep__Volume *v,
+                                                 const char *node_id)
+{
     const Skep__VolumeCopy *best = NULL;
 
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *c = v->copies[i];
 
         if (volume_copy_is_complete(c) && store_node(s, c->host->node_id) != NULL &&
-            (best == NULL || is_better(v, c, best)))
+            strcmp(c->host->node_id, node_id) != 0 && (best == NULL || is_better(v, c, best)))
             best = c;
     }
     return best;

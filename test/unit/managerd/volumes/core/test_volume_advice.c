@@ -277,3 +277,28 @@ TEST(the_command_for_a_missing_volume_without_a_service_ends_its_problem)
     ck_assert_int_eq(world_change(w, control_volume_release, &request.base), 0);
     ck_assert_str_eq(problem("volume-missing")->code, "");
 }
+
+/* A restore leaves such copies: the former data on the holder, and the former standby copy. */
+TEST(a_copy_elsewhere_is_named_although_the_lost_host_has_a_better_one)
+{
+    create("db", "volume_standby=1h" DATA "data");
+    run_ms(20 * 1000);
+    lose("n0");
+    Skep__Volume *v = (Skep__Volume *)message_clone_arena(&texts, &volume("data")->base);
+    Skep__VolumeCopy *there = v->copies[0], aside = *there;
+
+    there->role = aside.role = SKEP__VOLUME_COPY__ROLE__SUPERSEDED;
+    aside.id = (char *)"aside";
+    aside.host = v->holder;
+    aside.generation++;
+    v->copies = (Skep__VolumeCopy *[]){ there, &aside };
+    v->n_copies = 2;
+    store_tx_update(w->tx, &v->base, 0, 0);
+    ck_assert_int_eq(world_apply(w, w->tx), 0);
+    const struct core_env env = world_env(w);
+    const char *advice = volume_advice(&texts, &env, volume("data"), w->wall_ns);
+
+    contains(advice,
+             arena_printf(&texts, "run 'ctl volume failover data@n0 --from %.12s'", there->id));
+    ck_assert_ptr_null(strstr(advice, "volume release"));
+}
