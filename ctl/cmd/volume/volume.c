@@ -11,6 +11,7 @@
 #include "ctl/cmd/cmd.h"
 #include "ctl/ops/lost_writes.h"
 #include "ctl/ops/mirror_view.h"
+#include "ctl/ops/node.h"
 #include "ctl/ops/volume_remove.h"
 #include "ctl/ops/volume_view.h"
 #include "ctl/ops/filter.h"
@@ -205,16 +206,34 @@ static const struct column aside_columns[] = {
     { "Size", "SIZE" }, { "Taken", "TAKEN" }, { "Until", "KEPT UNTIL" }, { 0 }
 };
 static const struct listing aside_listing = {
-    aside_columns, "{{.Name}}\t{{.Kind}}\t{{.Node}}\t{{.Size}}\t{{.Taken}}\t{{.Until}}",
+    aside_columns, "{{.ID}}\t{{.Name}}\t{{.Kind}}\t{{.Node}}\t{{.Size}}\t{{.Taken}}\t{{.Until}}",
     "name: {{.Name}}\nkind: {{.Kind}}\nnode: {{.Node}}\nsize: {{.Size}}\ntaken: {{.Taken}}\n"
     "until: {{.Until}}\n"
 };
+
+static bool is_on_removed_node(struct ctl *c, const Skep__VolumeCopy *copy)
+{
+    Skep__Node *node = NULL;
+
+    return node_get(ctl_context(c), copy->host->node_id, &node, &(struct err){ 0 }) ==
+           -ERR_NOT_FOUND;
+}
+
+static const char *kept_text(struct ctl *c, const Skep__VolumeCopy *copy)
+{
+    char until[TEXT_TIME_MAX];
+
+    if (is_on_removed_node(c, copy))
+        return "out of reach (node removed)";
+    return copy->spared_until != 0
+               ? arena_strdup(&c->arena, deleted_time(until, copy->spared_until))
+               : "the next prune";
+}
 
 /* m is the volume's mirror, or NULL. */
 static void add_aside(struct ctl *c, const Skep__Volume *v, const Skep__Mirror *m, json_t *rows)
 {
     const Skep__MirrorSide *side = m != NULL ? mirror_former_copy(m) : NULL;
-    char until[TEXT_TIME_MAX];
 
     for (size_t i = 0; i < v->n_copies; i++) {
         const Skep__VolumeCopy *copy = v->copies[i];
@@ -224,12 +243,11 @@ static void add_aside(struct ctl *c, const Skep__Volume *v, const Skep__Mirror *
             (moved || copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED))
             (void)json_array_append_new(
                 rows,
-                json_pack(
-                    "{ssssssssssssss}", "ID", copy->id, "Name", v->spec->annotations->name, "Kind",
-                    moved ? "moved away" : "superseded", "Node", copy->host->hostname, "Size",
-                    copy->size_bytes > 0 ? size_text(&c->arena, copy->size_bytes) : "", "Taken",
-                    ago(c, copy->taken_at), "Until",
-                    copy->spared_until != 0 ? deleted_time(until, copy->spared_until) : "pruned"));
+                json_pack("{ssssssssssssss}", "ID", copy->id, "Name", v->spec->annotations->name,
+                          "Kind", moved ? "moved away" : "superseded", "Node", copy->host->hostname,
+                          "Size",
+                          copy->size_bytes > 0 ? size_text(&c->arena, copy->size_bytes) : "",
+                          "Taken", ago(c, copy->taken_at), "Until", kept_text(c, copy)));
     }
     if (side != NULL)
         (void)json_array_append_new(rows, json_pack("{ssssssssssssss}", "ID", side->disk_id, "Name",
@@ -442,8 +460,12 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, uint64_t since_ms,
         if (is_left_behind(c, v->copies[i]) &&
             (rc = volume_check_pruned(ctl_context(c), v, v->copies[i], since_ms, e)) == 0)
             strings_add(&c->arena, deleted,
-                        arena_printf(&c->arena, "%s on %s", v->spec->annotations->name,
-                                     v->copies[i]->host->hostname));
+                        arena_printf(&c->arena, "%s on %s%s", v->spec->annotations->name,
+                                     v->copies[i]->host->hostname,
+                                     is_on_removed_node(c, v->copies[i])
+                                         ? " (only its record: the node was removed, so Skep "
+                                           "cannot delete data there)"
+                                         : ""));
     }
     return rc;
 }

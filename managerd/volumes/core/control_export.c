@@ -22,6 +22,8 @@ static bool is_down(const Skep__Node *node)
 
 static int check_node(const Skep__Node *node, const char *hostname, struct err *e)
 {
+    if (node == NULL)
+        return err_set(e, ERR_PRECONDITION, "node %s was removed from the cluster", hostname);
     if (is_down(node) || node->description == NULL || node->description->resources == NULL)
         return err_set(e, ERR_PRECONDITION, "node %s is down or runs no agent", hostname);
     if (node->description->feature_level < LEVEL_4)

@@ -162,7 +162,7 @@ TEST(what_is_set_aside)
     same(CTL("volume", "ls", "--aside",
              "--format={{.Name}},{{.Kind}},{{.Node}},{{.Size}},{{.Taken}},{{.Until}}"),
          "shop_data,moved away,n2,2MiB,2 minutes ago,2026-01-03T15:04:05Z\n"
-         "shop_data,superseded,n2,,,pruned\n"
+         "shop_data,superseded,n2,,,the next prune\n"
          "shop_data,former side,n3,1GiB,2 minutes ago,its host deletes it after the catch-up\n");
     same(CTL("volume", "ls", "--aside", "-q", "--filter=name=other"), "");
     says_if(true, CTL("volume", "ls", "--aside"), "KEPT UNTIL");

@@ -168,3 +168,27 @@ TEST(the_help_names_the_loss_on_a_mirror)
         result_free(&r);
     }
 }
+
+TEST_LOOP(a_copy_on_a_removed_node_is_called_neither_deleted_nor_kept, 0, 2)
+{
+    const bool removed = _i == 1;
+    struct fake k = { 0 };
+
+    fake_fill(&k);
+    add(&k, "cluster.feature_level=8", "cluster.spec.annotations.name=c");
+    if (!removed)
+        add(&k, "node.status.state=NODE_DOWN", "node.id=w2 node.spec.annotations.name=w2");
+    add(&k, "volume.id=data volume.spec.annotations.name=data volume.holder.node_id=w1",
+        COPY("SUPERSEDED"));
+    struct result list = fake_run(&k, (const char *const[]){ "volume", "ls", "--aside", NULL }),
+                  prune = fake_run(&k, (const char *const[]){ "volume", "prune", "-f", NULL });
+
+    ck_assert_msg(strstr(list.out, removed ? "(node removed)" : "the next prune") != NULL, "%s",
+                  list.out);
+    ck_assert_msg(strstr(prune.out, removed ? "data on w2 (only its record" : "data on w2\n") !=
+                      NULL,
+                  "%s%s", prune.out, prune.err);
+    result_free(&list);
+    result_free(&prune);
+    fake_deinit(&k);
+}
