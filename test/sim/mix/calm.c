@@ -229,8 +229,11 @@ static void remove_lost_volumes(struct life *l)
     for (const ProtobufCMessage *o = store_first(s, SKEP__KIND__KIND_VOLUME); o != NULL;
          o = store_next(s, o)) {
         const Skep__Volume *v = (const Skep__Volume *)o;
+        bool keeps_mirror = false;
 
-        if (v->n_claims == 0 && v->missing && !volume_is_deleted(v))
+        for (size_t i = 0; i < v->n_copies; i++)
+            keeps_mirror |= v->copies[i]->mirror_id[0] != '\0';
+        if (v->released && v->missing && keeps_mirror && !volume_is_deleted(v))
             LIST_ADD(&a, count, ids, arena_printf(&a, "%s", v->id));
     }
     for (size_t i = 0; i < count; i++) {
