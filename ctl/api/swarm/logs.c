@@ -84,7 +84,7 @@ static int read_some(struct logs *l, struct err *e)
 /* Ends the stream with an error frame. A terminal's stream has no frames, so it is also cut. */
 static void fail(struct logs *l, int rc, const struct err *e)
 {
-    CLEANUP_BUF struct buf line = BUF_INIT(ERR_MESSAGE_BYTES_MAX + 64);
+    CLEANUP_BUF struct buf line = BUF_INIT(ERR_RELAYED_BYTES_MAX + 64);
 
     l->done = true;
     l->broken = true;
