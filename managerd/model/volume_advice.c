@@ -107,12 +107,7 @@ static void add_copy(struct ways *w, bool beside_mirror)
 {
     /* The scheduler asks about its drafts, which a plan would take for other volumes. */
     const Skep__Volume *v = store_volume(w->store, w->volume->id);
-
-    if (v == NULL)
-        return;
-    const bool is_down = node_is_down(store_node(w->store, v->holder->node_id));
-    const Skep__VolumeCopy *c =
-        volume_best_copy_without(w->store, v, is_down ? v->holder->node_id : "");
+    const Skep__VolumeCopy *c = v != NULL ? volume_best_spare_copy(w->store, v) : NULL;
 
     if (c == NULL)
         return;

@@ -248,12 +248,7 @@ static bool is_better(const Skep__Volume *v, const Skep__VolumeCopy *c,
     return c->taken_at > than->taken_at;
 }
 
-const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v)
-{
-    return volume_best_copy_without(s, v, "");
-}
-
-const Skep__VolumeCopy *volume_best_copy_without(const struct store *s, const Skep__Volume *v,
+static const Skep__VolumeCopy *best_copy_without(const struct store *s, const Skep__Volume *v,
                                                  const char *node_id)
 {
     const Skep__VolumeCopy *best = NULL;
@@ -266,6 +261,18 @@ const Skep__VolumeCopy *volume_best_copy_without(const struct store *s, const Sk
             best = c;
     }
     return best;
+}
+
+const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v)
+{
+    return best_copy_without(s, v, "");
+}
+
+const Skep__VolumeCopy *volume_best_spare_copy(const struct store *s, const Skep__Volume *v)
+{
+    const char *holder = v->holder->node_id;
+
+    return best_copy_without(s, v, node_is_down(store_node(s, holder)) ? holder : "");
 }
 
 /* A failover also keeps copies that seem older than its own. A script that names the node of the

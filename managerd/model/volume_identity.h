@@ -53,9 +53,8 @@ const Skep__VolumeCopy *volume_copy_in_engine(const Skep__Volume *v, const char 
 bool volume_copy_is_complete(const Skep__VolumeCopy *c);
 /* Returns the newest complete copy, preferably of v's identity, or NULL. */
 const Skep__VolumeCopy *volume_best_copy(const struct store *s, const Skep__Volume *v);
-/* The same among the copies that are not on this node. */
-const Skep__VolumeCopy *volume_best_copy_without(const struct store *s, const Skep__Volume *v,
-                                                 const char *node_id);
+/* The same without the copies on a holder that is down. */
+const Skep__VolumeCopy *volume_best_spare_copy(const struct store *s, const Skep__Volume *v);
 /* Finds a complete copy by its id, the start of its id, or its host's name. */
 int volume_find_copy(const Skep__Volume *v, const char *ref, const Skep__VolumeCopy **ret,
                      struct err *e) MUST_CHECK;

@@ -219,15 +219,15 @@ static bool is_on_removed_node(struct ctl *c, const Skep__VolumeCopy *copy)
            -ERR_NOT_FOUND;
 }
 
-static const char *kept_text(struct ctl *c, const Skep__VolumeCopy *copy)
+/* until_ns may be 0. */
+static const char *kept_text(struct ctl *c, const Skep__VolumeCopy *copy, int64_t until_ns)
 {
     char until[TEXT_TIME_MAX];
 
     if (is_on_removed_node(c, copy))
         return "out of reach (node removed)";
-    return copy->spared_until != 0
-               ? arena_strdup(&c->arena, deleted_time(until, copy->spared_until))
-               : "the next prune";
+    return until_ns != 0 ? arena_strdup(&c->arena, deleted_time(until, until_ns))
+                         : "the next prune";
 }
 
 /* m is the volume's mirror, or NULL. */
@@ -243,11 +243,11 @@ static void add_aside(struct ctl *c, const Skep__Volume *v, const Skep__Mirror *
             (moved || copy->role == SKEP__VOLUME_COPY__ROLE__SUPERSEDED))
             (void)json_array_append_new(
                 rows,
-                json_pack("{ssssssssssssss}", "ID", copy->id, "Name", v->spec->annotations->name,
-                          "Kind", moved ? "moved away" : "superseded", "Node", copy->host->hostname,
-                          "Size",
-                          copy->size_bytes > 0 ? size_text(&c->arena, copy->size_bytes) : "",
-                          "Taken", ago(c, copy->taken_at), "Until", kept_text(c, copy)));
+                json_pack(
+                    "{ssssssssssssss}", "ID", copy->id, "Name", v->spec->annotations->name, "Kind",
+                    moved ? "moved away" : "superseded", "Node", copy->host->hostname, "Size",
+                    copy->size_bytes > 0 ? size_text(&c->arena, copy->size_bytes) : "", "Taken",
+                    ago(c, copy->taken_at), "Until", kept_text(c, copy, copy->spared_until)));
     }
     if (side != NULL)
         (void)json_array_append_new(rows, json_pack("{ssssssssssssss}", "ID", side->disk_id, "Name",
@@ -300,7 +300,10 @@ static int list_copies(struct ctl *c, bool aside)
                               "Node", copy->host->hostname, "Removed",
                               copy->deletion == NULL ? "(earlier copy)"
                                                      : deleted_time(at, copy->taken_at),
-                              "Until", deleted_time(until, copy->kept_until)));
+                              "Until",
+                              c->out_terminal != NULL && flags_string(c->flags, "format")[0] == '\0'
+                                  ? kept_text(c, copy, copy->kept_until)
+                                  : deleted_time(until, copy->kept_until)));
         }
     }
     return output_rows(c, aside ? &aside_listing : &deleted, rows);
@@ -457,15 +460,19 @@ static int prune_copies(struct ctl *c, const Skep__Volume *v, uint64_t since_ms,
     int rc = any ? context_send(ctl_context(c), METHOD(VOLUME_PRUNE), &body.base, NULL, e) : 0;
 
     for (size_t i = 0; rc == 0 && i < v->n_copies; i++) {
-        if (is_left_behind(c, v->copies[i]) &&
-            (rc = volume_check_pruned(ctl_context(c), v, v->copies[i], since_ms, e)) == 0)
-            strings_add(&c->arena, deleted,
-                        arena_printf(&c->arena, "%s on %s%s", v->spec->annotations->name,
-                                     v->copies[i]->host->hostname,
-                                     is_on_removed_node(c, v->copies[i])
-                                         ? " (only its record: the node was removed, so Skep "
-                                           "cannot delete data there)"
-                                         : ""));
+        const char *name = v->spec->annotations->name;
+        const Skep__VolumeCopy *copy = v->copies[i];
+
+        if (!is_left_behind(c, copy) ||
+            (rc = volume_check_pruned(ctl_context(c), v, copy, since_ms, e)) < 0)
+            continue;
+        strings_add(&c->arena, deleted,
+                    arena_printf(&c->arena, "%s on %s", name, copy->host->hostname));
+        if (is_on_removed_node(c, copy))
+            (void)fprintf(c->err,
+                          "Warning: node %s was removed, so only the record of its copy of %s is "
+                          "deleted. The data stays on its disk.\n",
+                          copy->host->hostname, name);
     }
     return rc;
 }

@@ -64,7 +64,7 @@ static int check_copy(const struct store *s, const Skep__Volume *v, const char *
 
 static int check_source(const struct store *s, const Skep__Volume *v, struct err *e)
 {
-    const Skep__VolumeCopy *copy = volume_best_copy(s, v);
+    const Skep__VolumeCopy *copy = volume_best_spare_copy(s, v);
     struct err why = { 0 };
     int rc = check_node(store_node(s, v->holder->node_id), v->holder->hostname, &why);
 
@@ -74,7 +74,7 @@ static int check_source(const struct store *s, const Skep__Volume *v, struct err
     if (rc == 0)
         return check_at_rest(v, e);
     return err_set(e, ERR_PRECONDITION, "cannot back up volume %.100s: %s%s%.12s", volume_name(v),
-                   why.message, copy != NULL ? "; to back up its newest copy, add --from " : "",
+                   why.message, copy != NULL ? "; to back up a copy instead, add --from " : "",
                    copy != NULL ? copy->id : "");
 }
 

@@ -185,9 +185,8 @@ TEST_LOOP(a_copy_on_a_removed_node_is_called_neither_deleted_nor_kept, 0, 2)
 
     ck_assert_msg(strstr(list.out, removed ? "(node removed)" : "the next prune") != NULL, "%s",
                   list.out);
-    ck_assert_msg(strstr(prune.out, removed ? "data on w2 (only its record" : "data on w2\n") !=
-                      NULL,
-                  "%s%s", prune.out, prune.err);
+    ck_assert_ptr_nonnull(strstr(prune.out, "data on w2\n"));
+    ck_assert_msg((strstr(prune.err, "only the record") != NULL) == removed, "%s", prune.err);
     result_free(&list);
     result_free(&prune);
     fake_deinit(&k);
