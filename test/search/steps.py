@@ -136,7 +136,7 @@ class Steps:
         self.deploy(self.main, '--build')
         scene = self.scene
         scene.needs_correction |= defect != ''
-        scene.least_s = max(scene.least_s, 15 * (defect == 'late-crash'))
+        scene.least_s = max(scene.least_s, {'late-crash': 15, 'warm-up': 6}.get(defect, 0))
         if defect not in GOOD and self.is_judged() and (scene.is_alone or scene.has_reboot and not self.is_unshared):
             scene.promise = 'the manual says that the former version serves after a bad release'
 
