@@ -140,14 +140,17 @@ static bool runs(const struct question *q, const Skep__Task *t)
            is_ready(store_node(q->life->world.store, t->node_id));
 }
 
+/* A task that had no node yet may be the one that starts. What-if names only the replica. */
 static bool has_successor(const struct question *q, const char *service_id,
                           const Skep__PlanTask *said)
 {
+    const Skep__Task *old = store_task(q->before, said->old_task_id);
+    const char *ended = old != NULL && old->node_id[0] == '\0' ? "" : said->old_task_id;
     struct store_iter it;
 
     for (const Skep__Task *t = store_service_tasks(q->life->world.store, service_id, &it);
          t != NULL; t = store_iter_next(&it)) {
-        if (runs(q, t) && t->slot == said->slot && strcmp(t->id, said->old_task_id) != 0 &&
+        if (runs(q, t) && t->slot == said->slot && strcmp(t->id, ended) != 0 &&
             (t->slot != 0 || strcmp(t->node_id, said->node_id) == 0))
             return true;
     }

@@ -28,7 +28,7 @@ TEST_LOOP(plain_seeds_that_have_failed_pass, 0, 12)
     ck_assert_str_eq(mix_run(seeds[_i], NULL).broken, "");
 }
 
-TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 19)
+TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 20)
 {
     static const uint64_t seeds[] = {
         1430,
@@ -50,6 +50,7 @@ TEST_LOOP(seeds_with_mirrors_that_have_failed_pass, 0, 19)
         846,               /* a restore comes between an upload and the end of its backup */
         10023094220859005, /* a rollback skips an unproven version, and a rotation was undone */
         10082166903158740, /* an unfinished copy of a lost volume keeps a mirror */
+        10033424665694767, /* a plan replaces a pending task, which in fact starts itself */
     };
 
     ck_assert_str_eq(mix_run_mirrors(seeds[_i], NULL).broken, "");
