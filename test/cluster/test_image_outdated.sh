@@ -77,7 +77,11 @@ check "the leader steps down" ctl node demote "$former"
 has_other_leader() { [ -n "$(leader)" ] && [ "$(leader)" != "$former" ]; }
 eventually 60 "another manager leads" has_other_leader
 same "it knows the answers" "$all" "$(states)"
-eventually 60 "the former one returns" ctl node promote "$former"
+# Its manager answers until it learns of its removal, and then refuses commands until it has joined again.
+former_is() { ctl node ls --format '{{.Hostname}}:{{.ManagerStatus}}' | grep -qx "$former:$1"; }
+eventually 60 "the former one is a worker" former_is ""
+eventually 60 "it is promoted" ctl node promote "$former"
+eventually 60 "it returns" former_is Reachable
 eventually 60 "and answers" lab exec "$former" ctl node ls
 same "no command and no leader has asked again" "10 HEAD, 8 GET" "$(counts)"
 same "--refresh gives the same list" "$all" "$(states --refresh)"
